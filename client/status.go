@@ -63,6 +63,9 @@ type Destination struct {
 	// Skipped counts the entries whose content or size the receiver refused, over the same time. LastSkipped describes the last.
 	Skipped     uint64
 	LastSkipped string
+	// Marked and Withheld count the entries that the filter can't decide, since Settings changed. The destination got the
+	// former with a mark, and not the latter. The counts are the whole cluster's. LastWithheld is a sequence.
+	Marked, Withheld, LastWithheld uint64
 	// AllWorkspaces is set if the filter names no workspace.
 	AllWorkspaces bool
 }
@@ -147,6 +150,7 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 			Next: d.GetNextSequence(), Behind: d.GetBehind(), Lag: d.GetLag().AsDuration(), Problem: d.GetProblem(),
 			Settings: d.GetSettings(), TooLarge: d.GetTooLarge(), NeededSize: d.GetNeededSize(),
 			Skipped: d.GetSkipped(), LastSkipped: d.GetLastSkipped(), AllWorkspaces: d.GetAllWorkspaces(),
+			Marked: d.GetUndecidedMarked(), Withheld: d.GetUndecidedWithheld(), LastWithheld: d.GetLastWithheld(),
 		})
 	}
 	if h, err := fromHead(m.GetHead()); err == nil {

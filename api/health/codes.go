@@ -100,6 +100,7 @@ const (
 	CodeForwardLagging   Code = "forward_lagging"
 	CodeForwardTooLarge  Code = "forward_too_large"
 	CodeForwardSkipped   Code = "forward_skipped"
+	CodeForwardUndecided Code = "forward_undecided"
 	CodeForwardFraming   Code = "forward_framing"
 	CodeForwardDiffers   Code = "forward_differs"
 	CodeForwardUnknown   Code = "forward_unknown"
@@ -152,7 +153,8 @@ func Codes() []Code {
 		CodeArchiveUnavailable, CodeArchiveObject, CodeArchiveHistory, CodeArchiveErasure, CodeArchiveOwner, CodeArchiveNotSet,
 		CodeArchiveProblem, CodeExpiryPaused, CodeExpiryWaits, CodeHoldIncomplete,
 		CodeBackupMissing, CodeBackupOverdue, CodeBackupUnrestorable, CodeBackupOtherLedger, CodeBackupNotDeleted, CodeBackupAtRisk,
-		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardSkipped, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
+		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardSkipped, CodeForwardUndecided,
+		CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
 		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,
 		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused, CodePolicyGap,
 		CodeEventsRefused, CodeEventsSlowed, CodeRunningOut,

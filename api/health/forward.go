@@ -43,6 +43,7 @@ func forwarding(c *cluster) (out []Problem) {
 		}
 		out = append(out, tooLarge(c, d)...)
 		out = append(out, skipped(c, d)...)
+		out = append(out, withheld(d)...)
 	}
 	return out
 }
@@ -81,6 +82,18 @@ func skipped(c *cluster, d *exonodev1.Destination) (out []Problem) {
 		}
 	}
 	return out
+}
+
+// withheld reports the entries that a destination didn't get, since its filter can't decide them.
+func withheld(d *exonodev1.Destination) []Problem {
+	if d.GetUndecidedWithheld() == 0 {
+		return nil
+	}
+	count := plural.Of(d.GetUndecidedWithheld(), "entry")
+	return []Problem{{
+		CodeForwardUndecided, Notice, "", fmt.Sprintf("destination %s didn't get %s that its filter can't decide, most recently entry %d", d.GetName(), count, d.GetLastWithheld()),
+		fmt.Sprintf("Look at it with `exonode get %d`. If the destination should get such entries, change its filter. To send all entries again, also rename the destination.", d.GetLastWithheld()),
+	}}
 }
 
 // framings reports syslog destinations without the setting framing. Every node knows them, not only the leader.

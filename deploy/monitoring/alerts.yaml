@@ -333,6 +333,13 @@ groups:
           summary: Destination {{ $labels.destination }} refused entries for their content or size.
           description: The leader skipped them, and its log lists them. `exonode status` shows the destination and its last answer.
 
+      - alert: ExonodeForwardingWithholdsEntries
+        expr: max by (destination) (increase(exonode_forward_undecided_withheld_total{job="exonode"}[1h])) > 0
+        labels: {severity: warning, code: forward_undecided}
+        annotations:
+          summary: Destination {{ $labels.destination }} didn't get entries that its filter can't decide.
+          description: '`exonode status` names the last of them. If the destination should get such entries, change its filter.'
+
       - alert: ExonodeFinalityLag
         expr: exonode_checkpoint_final_size{job="exonode"} < exonode_chain_entries{job="exonode"} offset 5m
         for: 5m

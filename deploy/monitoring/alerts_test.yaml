@@ -89,6 +89,19 @@ tests:
           - {labels: '{alertname="ExonodeForwardingSkipsEntries"}', value: 1}
       - {expr: ALERTS, eval_time: 80m, exp_samples: []}
 
+  - name: a filter can't decide an entry
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x90}
+      - {series: 'exonode_forward_undecided_withheld_total{job="exonode", instance="a", destination="siem"}', values: 0x9 1x80}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 5m, exp_samples: []}
+      - expr: *firing
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="ExonodeForwardingWithholdsEntries"}', value: 1}
+      - {expr: ALERTS, eval_time: 80m, exp_samples: []}
+
   - name: one node repairs an entry at once, another can't, a third forks, and one meets a copy
     interval: 1m
     input_series:

@@ -30,6 +30,8 @@ type Reading struct {
 	raw     []byte
 	doubt   outcome
 	lenient bool
+	// guesses is set for Likely.
+	guesses bool
 	// uncached is set for a search with one comparison, which gains nothing from fields and tests.
 	uncached bool
 }
@@ -315,6 +317,9 @@ func (r *Reading) compare(c *Condition, op string, negated bool) outcome {
 		o := outcome{answer: No}
 		for k := range tests {
 			answer, flaw := tests[k].on(&values[i], r.strict)
+			if answer == Unknown && r.guesses {
+				answer = tests[k].guess(&values[i])
+			}
 			o = o.or(outcome{answer, c.written, flaw})
 		}
 		if o.answer == Unknown {

@@ -240,8 +240,8 @@ func (d *Destination) configure(s *settings) (err error) {
 	if d.format.payloads, err = s.boolean("payloads", true); err != nil {
 		return err
 	}
-	unredactable := checkRedactable(d.selection.Filter())
-	if d.redactions, err = s.boolean("redactions", unredactable == nil); err != nil {
+	unredactable := checkRedactable(d.selection)
+	if d.redactions, err = s.boolean("redactions", notifiesByDefault(d.selection)); err != nil {
 		return err
 	}
 	if d.redactions && unredactable != nil {

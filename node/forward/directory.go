@@ -74,7 +74,7 @@ func (d *directory) write(batch []message) (err error) {
 	return err
 }
 
-func (m *message) position() Position { return Position{m.epoch, m.sequence} }
+func (m *message) position() Position { return Position{Epoch: m.epoch, Next: m.sequence} }
 
 func (d *directory) file(prefix string, first Position) string {
 	return filepath.Join(d.path, fmt.Sprintf("%s%d.%012d.jsonl", prefix, first.Epoch, first.Next))

@@ -181,7 +181,7 @@ func (n *notice) add(records iter.Seq2[chain.Record, error], previous, sweep *ch
 // withNotice adds a notice to a sweep's message. whole is set if the destination may see the sweep itself. If the limit
 // requires it, the sweep gives way first, and then the last ranges.
 func (f format) withNotice(m message, n *notice, whole bool) message {
-	bare, _ := line(stub{Sequence: m.sequence, Hash: m.hash, Time: entryjson.Time(m.time), Workspace: allSweeps.Workspace, Kind: allSweeps.Kind, Omitted: "entry"})
+	bare, _ := line(stub{Sequence: m.sequence, Hash: m.hash, Time: entryjson.Time(m.time), Workspace: allSweeps.Workspace, Kind: allSweeps.Kind, Omitted: "entry", Undecided: m.undecided})
 	entry := bare
 	if whole {
 		entry = m.json

@@ -1,5 +1,5 @@
 // Package forward copies entries to SIEMs, syslog, webhooks, files and buckets. The leader sends them in order, and
-// skips only those whose content or size a SIEM refuses.
+// skips only those whose content or size a SIEM refuses, and some that a filter can't decide.
 //
 // It only reads the chain, so it can't delay commits, and needs no queue: a destination that is
 // down just falls behind. A quorum stores the position after each batch, so a crash repeats at most the batch
@@ -183,7 +183,8 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 	// Without a quorum, the local position still serves to report the lag.
 	agreed := f.rounds.await(ctx, f.gatherTime() < votersEvery)
 	epoch, _ := f.chain.Extent()
-	next, err := f.Get()[s.Name].resume(ctx, f.chain)
+	stored := f.Get()[s.Name]
+	next, err := stored.resume(ctx, f.chain)
 	if err != nil {
 		return err
 	}
@@ -194,52 +195,65 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 	if agreed != nil {
 		return agreed
 	}
+	at := Position{Epoch: epoch, Next: next, Undecided: stored.Undecided.under(s.Destination)}
 	var patience time.Duration // the first batch doesn't wait, so that wrong settings show at once
 	saved := next
 	count := 1
 	current := false // whether the last read has reached the end of the chain
 	backlog := true  // whether the next read may have more entries than those of one gatherTime
 	for ctx.Err() == nil {
-		if p := f.Get()[s.Name]; p.Epoch == epoch { // the previous leader's last position can arrive late
-			next = max(next, p.Next)
+		if p := f.Get()[s.Name]; p.Epoch == epoch && p.Next > at.Next { // the previous leader's last position can arrive late
+			at.Next = p.Next
+			at.Undecided = p.Undecided.under(s.Destination)
 		}
-		s.update(func(st *nodeapi.Destination) { st.Next = next })
+		s.update(func(st *nodeapi.Destination) { st.Next = at.Next })
 		_, size := f.chain.Extent()
-		if current || next >= size {
+		if current || at.Next >= size {
 			s.update(func(st *nodeapi.Destination) { st.Problem = "" })
-			_ = wait.On(ctx, f.chain.Grown(next)) && wait.For(ctx, f.gatherTime())
+			_ = wait.On(ctx, f.chain.Grown(at.Next)) && wait.For(ctx, f.gatherTime())
 			current = false
 			backlog = false
 			continue
 		}
-		batch, end, err := f.readBatch(ctx, s.Destination, next, size, count, backlog)
+		read, err := f.readBatch(ctx, s.Destination, at.Next, size, count, backlog)
 		if err != nil {
-			return fmt.Errorf("read entries from %d: %w", next, err)
+			return fmt.Errorf("read entries from %d: %w", at.Next, err)
 		}
-		current = end == size
+		current = read.end == size
 		backlog = true
-		if len(batch) == 0 {
+		urgent := !current || f.gatherTime() < votersEvery
+		if len(read.batch) == 0 {
 			// Entries that don't match rarely move the position: otherwise, all nodes would write it whenever
 			// the chain grows.
-			next = end
-			if next-saved >= window {
-				f.rounds.note(s.Name, Position{epoch, next})
-				saved = next
+			after := at.after(s.Destination, &read, read.end)
+			withholds := len(read.withheld) > 0
+			if withholds || after.Next-saved >= window {
+				f.advance(s, at, after)
+				saved = after.Next
 			}
+			if withholds { // the status must have the count before it says "up to date"
+				if err := f.rounds.await(ctx, urgent); err != nil {
+					return err
+				}
+			}
+			at = after
 			continue
 		}
-		s.update(func(st *nodeapi.Destination) { st.Next = batch[0].sequence })
+		s.update(func(st *nodeapi.Destination) { st.Next = read.batch[0].sequence })
 		if s.maxAge > 0 {
-			if batch, end, err = f.readObject(ctx, s.Destination, &batch[0], patience); err != nil {
-				return fmt.Errorf("read entries from %d: %w", next, err)
-			} else if len(batch) == 0 { // after a redaction, the entry no longer matches
+			object, err := f.readObject(ctx, s.Destination, &read.batch[0], patience)
+			if err != nil {
+				return fmt.Errorf("read entries from %d: %w", at.Next, err)
+			}
+			if len(object.batch) == 0 { // after a redaction, the entry no longer matches
 				continue
 			}
+			object.withheld = append(read.withheld, object.withheld...) // the first read had only one entry
+			read = object
 			patience = s.maxAge
 		}
-		urgent := !current || f.gatherTime() < votersEvery
 		began := time.Now()
-		switch err := f.pass(ctx, s, leads, batch, Position{epoch, end}, urgent); {
+		switch err := f.pass(ctx, s, leads, at, &read, urgent); {
 		case errors.Is(err, errDeposed): // ctx is about to end, unless a transfer fails
 			wait.For(ctx, firstRetry)
 			continue
@@ -252,8 +266,8 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 			count = max(count/2, 1)
 		}
 		delivered()
-		next = end
-		saved = end
+		at = at.after(s.Destination, &read, read.end)
+		saved = at.Next
 		s.update(func(st *nodeapi.Destination) { st.Problem = "" })
 	}
 	return ctx.Err()
@@ -261,8 +275,9 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 
 var errDeposed = errors.New("this node no longer leads")
 
-// pass delivers a batch, and stores the position after it. Unless that is urgent, it waits for other destinations' positions.
-func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, batch []message, after Position, urgent bool) error {
+// pass delivers the portion at a position, and stores the position after it. Unless that is urgent, it waits for other
+// destinations' positions.
+func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, at Position, read *portion, urgent bool) error {
 	if !s.take(ctx) {
 		return ctx.Err()
 	}
@@ -270,17 +285,18 @@ func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, batch 
 	if f.paused.Load() || !leads() { // a pause holds the turns of only those streams that it has seen
 		return errDeposed
 	}
-	confirmed, err := f.deliver(ctx, s, batch)
+	end := read.end
+	confirmed, err := f.deliver(ctx, s, read.batch)
 	if err != nil {
-		after.Next = batch[confirmed].sequence
-		err = fmt.Errorf("entry %d: %w", after.Next, err)
+		end = read.batch[confirmed].sequence
+		err = fmt.Errorf("entry %d: %w", end, err)
 		if confirmed == 0 {
 			return err
 		}
 	}
-	s.update(func(st *nodeapi.Destination) { st.Next = after.Next })
+	s.update(func(st *nodeapi.Destination) { st.Next = end })
 	// If this node crashes here, the next leader repeats the batch. Storing the position first could lose it.
-	f.rounds.note(s.Name, after)
+	f.advance(s, at, at.after(s.Destination, read, end))
 	return cmp.Or(err, f.rounds.await(ctx, urgent))
 }
 

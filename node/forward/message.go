@@ -23,6 +23,8 @@ type message struct {
 	json []byte
 	// shortened is set if the whole entry didn't fit.
 	shortened bool
+	// undecided is set if the filter only finds a match likely. Every form of the entry says so.
+	undecided bool
 	// whole is the size of the JSON without a limit.
 	whole int
 	// refused is set by a sink that has skipped the message. It is the receiver's answer.
@@ -39,7 +41,7 @@ func (m *message) standIns() (all []message) {
 	var forms []any
 	var sent full
 	if json.Unmarshal(m.json, &sent) == nil {
-		if bare := withoutPayloads(sent.Entry); bare.Omitted != "" {
+		if bare := withoutPayloads(m, sent.Entry); bare.Omitted != "" {
 			forms = append(forms, bare)
 		}
 	}
@@ -61,16 +63,19 @@ type format struct {
 	limit int
 	// strict sends a JSON payload as Base64 if it has half of a surrogate pair, on which query engines fail.
 	strict bool
+	// undecided marks the entry.
+	undecided bool
 }
 
 // full is an entry as /v1/entries shows it. Omitted is "payload" if the payloads were removed.
 type full struct {
 	entryjson.Entry
-	Omitted string `json:"omitted,omitempty"`
+	Omitted   string `json:"omitted,omitempty"`
+	Undecided bool   `json:"undecided,omitempty"`
 }
 
-func withoutPayloads(v entryjson.Entry) full {
-	bare := full{Entry: v}
+func withoutPayloads(m *message, v entryjson.Entry) full {
+	bare := full{Entry: v, Undecided: m.undecided}
 	if len(v.Payload.JSON)+len(v.Payload.Base64) > 0 || v.Beside != nil {
 		bare.Payload.Data = entryjson.Data{}
 		bare.Beside = nil
@@ -87,13 +92,15 @@ type stub struct {
 	Workspace string     `json:"workspace"`
 	Kind      string     `json:"kind,omitempty"`
 	// Subject is set only for a redaction, whose target it is.
-	Subject string `json:"subject,omitempty"`
-	Omitted string `json:"omitted"`
+	Subject   string `json:"subject,omitempty"`
+	Omitted   string `json:"omitted"`
+	Undecided bool   `json:"undecided,omitempty"`
 }
 
 // stubOf returns the stub of a message. It has no text of the event's sender.
 func stubOf(m *message, v *entryjson.Entry) stub {
 	s := stub{Sequence: m.sequence, Hash: m.hash, Time: entryjson.Time(m.time), Workspace: v.Workspace, Omitted: "entry"}
+	s.Undecided = m.undecided
 	if v.Workspace == allRedactions.Workspace && v.Kind == allRedactions.Kind {
 		s.Kind = v.Kind
 		s.Subject = v.Subject
@@ -106,6 +113,7 @@ func stubOf(m *message, v *entryjson.Entry) stub {
 func (f format) message(e *chain.Entry, expired bool, lost uint64) message {
 	h := &e.Header
 	m := message{chain: h.ChainID, epoch: h.Epoch, sequence: h.Sequence, hash: e.Hash, time: h.Time, eventTime: h.EventTime()}
+	m.undecided = f.undecided
 	if h.Verdict != nil {
 		m.decision = h.Verdict.Decision
 	}
@@ -116,11 +124,11 @@ func (f format) message(e *chain.Entry, expired bool, lost uint64) message {
 			*d = entryjson.Data{Base64: d.JSON}
 		}
 	}
-	if f.payloads && f.fit(&m, &v) {
+	if f.payloads && f.fit(&m, &full{Entry: v, Undecided: m.undecided}) {
 		return m
 	}
 	m.shortened = f.payloads
-	if f.fit(&m, withoutPayloads(v)) {
+	if f.fit(&m, withoutPayloads(&m, v)) {
 		return m
 	}
 	m.shortened = true

@@ -17,10 +17,12 @@ type Positions map[string]Position
 type Position struct {
 	Epoch uint64 `json:"epoch"`
 	Next  uint64 `json:"next"`
+	// Undecided is lost if a build without it moves the position.
+	Undecided Undecided `json:"undecided,omitzero"`
 }
 
 func (p Position) compare(q Position) int {
-	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Next, q.Next))
+	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Next, q.Next), p.Undecided.compare(q.Undecided))
 }
 
 // merge keeps the furthest position of each destination.

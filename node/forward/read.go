@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/server"
 )
 
 // expiry returns what has expired, or nil. Chain has no such method, since others may implement it.
@@ -28,7 +29,7 @@ func (f *Forwarder) lostBy(r *chain.Record) uint64 {
 }
 
 // readBatch is read with a destination's limits. count applies unless the destination takes full batches.
-func (f *Forwarder) readBatch(ctx context.Context, d *Destination, from, to uint64, count int, backlog bool) (batch []message, next uint64, _ error) {
+func (f *Forwarder) readBatch(ctx context.Context, d *Destination, from, to uint64, count int, backlog bool) (portion, error) {
 	if backlog && to-from > shortRead {
 		defer f.takeReadTurn(ctx)()
 	}
@@ -40,9 +41,9 @@ func (f *Forwarder) readBatch(ctx context.Context, d *Destination, from, to uint
 
 // readObject waits until an entry has reached an age, and returns the batch for an object that starts with it. It
 // reads the entries only then, so they take no memory meanwhile.
-func (f *Forwarder) readObject(ctx context.Context, d *Destination, first *message, age time.Duration) (batch []message, next uint64, _ error) {
+func (f *Forwarder) readObject(ctx context.Context, d *Destination, first *message, age time.Duration) (portion, error) {
 	if left := age - max(f.chain.Now().Sub(time.Unix(0, first.time)), 0); left > 0 && !wait.For(ctx, left) {
-		return nil, 0, ctx.Err()
+		return portion{}, ctx.Err()
 	}
 	_, size := f.chain.Extent()
 	return f.read(ctx, d, first.sequence, min(size, first.sequence+objectWindow), objectLimits)
@@ -55,57 +56,67 @@ type limits struct {
 	together func(a, b *message) bool
 }
 
-// read returns a batch among the entries [from, to), and the sequence at which the next batch starts.
-func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l limits) (batch []message, next uint64, _ error) {
+// read returns the first portion of the entries [from, to).
+func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l limits) (portion, error) {
 	filter := d.selection.Filter()
 	earliest := filter.TimeFrom
 	if d.begun.Load() { // searching for that time again would double the cost of a short read
 		filter.TimeFrom = 0
 	}
+	read := portion{end: to}
 	size := 0
 	for c, err := range f.candidates(ctx, d, filter, from, to) {
 		if err != nil {
-			return nil, 0, err
+			return portion{}, err
 		}
 		record := c.Record
-		switch ok, err := d.selection.Matches(&record); {
-		case err != nil:
-			return nil, 0, err
-		case !ok:
+		fit, err := c.fit(ctx, d)
+		if err != nil {
+			return portion{}, err
+		}
+		selected := fit >= server.Likely
+		if fit == server.Excluded && !c.notifies {
 			continue
 		}
 		entry, err := record.Decode()
 		if err != nil {
-			return nil, 0, err
+			return portion{}, err
 		}
 		if entry.Header.Time < earliest {
 			continue
 		}
 		d.begun.Store(true)
+		if !selected && !c.notifies {
+			read.withheld = append(read.withheld, record.Sequence)
+			continue
+		}
 		expired := entry.Envelope == nil && f.expired(&record)
 		form := d.format
-		if c.added { // its reason is that of the whole erasure, which may name other customers
+		form.undecided = fit == server.Likely
+		if !selected { // its reason is that of the whole erasure, which may name other customers
 			form.payloads = false
 		}
 		m := form.message(&entry, expired, f.lostBy(&record))
 		if d.redactions && isSweep(&entry.Header) {
 			n, err := f.noticeOf(ctx, d, &record)
 			if err != nil {
-				return nil, 0, err
+				return portion{}, err
 			}
-			if c.added && n.isEmpty() {
+			if !selected && n.isEmpty() {
 				continue
 			}
-			m = form.withNotice(m, n, !c.added)
+			m = form.withNotice(m, n, selected)
 		}
-		if len(batch) > 0 && l.together != nil && !l.together(&batch[0], &m) {
-			return batch, record.Sequence, nil
+		if len(read.batch) > 0 && l.together != nil && !l.together(&read.batch[0], &m) {
+			read.end = record.Sequence
+			return read, nil
 		}
-		batch = append(batch, m)
+		read.batch = append(read.batch, m)
 		size += len(m.json)
-		if len(batch) == l.count || size >= l.bytes {
-			return batch, record.Sequence + 1, nil
+		if len(read.batch) == l.count || size >= l.bytes {
+			read.end = record.Sequence + 1
+			return read, nil
 		}
 	}
-	return batch, to, ctx.Err() // which may have ended the scan
+	return read, ctx.Err() // which may have ended the scan
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/server"
 )
 
 // This file adds the redactions of a destination's own entries, for the setting redactions.
@@ -14,20 +15,38 @@ import (
 var allRedactions = chain.Filter{Workspace: catalog.SystemWorkspace, Kind: chain.RedactKind}
 
 // checkRedactable returns an error unless an erased entry still shows whether a filter selected it. A guess could tell one
-// customer about another's entries.
-func checkRedactable(f chain.Filter) error {
-	if f.ReadsPayloads() || f.Subject != "" || f.Actor != "" {
+// customer about another's entries. A lone threshold is the exception: its destination gets the notices for the entries on
+// both sides of it.
+func checkRedactable(s server.Selection) error {
+	f := s.Filter()
+	if f.ReadsPayloads() && !s.IsThreshold() || f.Subject != "" || f.Actor != "" {
 		return errors.New("redactions: an erased entry no longer matches text, where, person, subject or actor; " +
 			"filter by workspace, source or kind instead")
 	}
 	return nil
 }
 
+// notifiesByDefault is the default of the setting redactions. With a threshold, the notices also cover entries that the
+// destination never got, so they must stay within one workspace.
+func notifiesByDefault(s server.Selection) bool {
+	return checkRedactable(s) == nil && (!s.IsThreshold() || s.Filter().Workspace != "")
+}
+
 // candidate is an entry that a destination may get.
 type candidate struct {
 	chain.Record
-	// added is set for a redaction or a sweep that the filter doesn't select.
+	// added is set if the filter doesn't select its header.
 	added bool
+	// notifies is set for a redaction or a sweep that the destination asks for, whether or not its filter selects it.
+	notifies bool
+}
+
+// fit applies a destination's whole filter.
+func (c *candidate) fit(ctx context.Context, d *Destination) (server.Fit, error) {
+	if c.added {
+		return server.Excluded, nil
+	}
+	return d.selection.Examine(ctx, &c.Record)
 }
 
 // candidates yields the entries among [from, to) whose headers match a filter, in order, with the redactions and sweeps
@@ -49,10 +68,13 @@ func adding(ctx context.Context, candidates iter.Seq2[candidate, error], further
 		next, stop := iter.Pull2(further)
 		defer stop()
 		record, failure, more := next()
+		common := false // whether the candidate is among the further entries
 		// addBefore yields the further entries before a candidate. If that is one of them, it comes anyway.
 		addBefore := func(end uint64) bool {
+			common = false
 			for more && failure == nil && record.Sequence <= end {
-				if record.Sequence < end && !yield(candidate{record, true}, nil) {
+				common = record.Sequence == end
+				if !common && !yield(candidate{Record: record, added: true, notifies: true}, nil) {
 					return false
 				}
 				record, failure, more = next()
@@ -70,7 +92,11 @@ func adding(ctx context.Context, candidates iter.Seq2[candidate, error], further
 				yield(candidate{}, err)
 				return
 			}
-			if !addBefore(c.Sequence) || !yield(c, nil) {
+			if !addBefore(c.Sequence) {
+				return
+			}
+			c.notifies = c.notifies || common
+			if !yield(c, nil) {
 				return
 			}
 		}

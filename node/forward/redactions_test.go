@@ -45,10 +45,10 @@ func TestRedactionsOfOwnEntries(t *testing.T) {
 		must(t, err)
 		var got []uint64
 		for next := uint64(0); next < 6; {
-			var batch []message
-			batch, next, err = (&Forwarder{chain: c}).read(t.Context(), all[0], next, 6, limits{count: all[0].batch, bytes: batchBytes})
+			read, err := (&Forwarder{chain: c}).read(t.Context(), all[0], next, 6, limits{count: all[0].batch, bytes: batchBytes})
 			must(t, err)
-			for _, m := range batch {
+			next = read.end
+			for _, m := range read.batch {
 				got = append(got, m.sequence)
 				for _, form := range append(m.standIns(), m) {
 					text := string(form.json)

@@ -24,6 +24,10 @@ func (f *Forwarder) Status() (all []nodeapi.Destination) {
 		s.update(func(current *nodeapi.Destination) { all = append(all, *current) })
 		st := &all[len(all)-1]
 		st.Name = s.name
+		undecided := f.Get()[s.name].Undecided.under(d)
+		st.Marked = undecided.Marked
+		st.Withheld = undecided.Withheld
+		st.LastWithheld = undecided.LastWithheld
 		if _, size := f.chain.Extent(); st.Sending && st.Next < size {
 			st.Behind = size - st.Next
 			reads.Go(func() { st.Lag = max(f.age(s, st.Next)-d.maxAge, 0) })
@@ -58,6 +62,8 @@ func (f *Forwarder) Collect(ch chan<- prometheus.Metric) {
 		report("exonode_forward_entries_total", "Entries that this node forwarded as leader.", prometheus.CounterValue, float64(s.Sent))
 		report("exonode_forward_shortened_total", "Forwarded entries that exceeded max-size, and lack their payload or more. Raise the receiver's limit, then max-size.", prometheus.CounterValue, float64(s.Shortened))
 		report("exonode_forward_skipped_total", "Entries that the receiver refused for their content or size. The log lists them.", prometheus.CounterValue, float64(s.Refused))
+		report("exonode_forward_undecided_marked_total", "Entries that the filter can't decide, and that were sent with a mark. Every node reports the cluster's count.", prometheus.CounterValue, float64(s.Marked))
+		report("exonode_forward_undecided_withheld_total", "Entries that the filter can't decide, and that weren't sent. Every node reports the cluster's count.", prometheus.CounterValue, float64(s.Withheld))
 		report("exonode_forward_failures_total", "Attempts to forward entries that failed.", prometheus.CounterValue, float64(s.Failures))
 		if s.Sending {
 			report("exonode_forward_lag_entries", "Entries after the destination's position, whether or not they match its filter.", prometheus.GaugeValue, float64(s.Behind))

@@ -168,6 +168,8 @@ type Destination struct {
 	// Skipped counts the entries whose content or size the receiver refused, over the same time. LastSkipped describes the last.
 	Skipped     uint64
 	LastSkipped string
+	// Marked and Withheld count the entries that the filter can't decide, for the whole cluster.
+	Marked, Withheld, LastWithheld uint64
 	// These count entries and attempts since the node started, for metrics.
 	Sent, Shortened, Refused, Failures uint64
 }
@@ -328,6 +330,7 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 			Name: d.Name, Target: d.Target, Settings: d.Settings, AllWorkspaces: d.AllWorkspaces,
 			Sending: d.Sending, NextSequence: d.Next, Behind: d.Behind, Lag: durationpb.New(d.Lag), Problem: d.Problem,
 			TooLarge: d.TooLarge, NeededSize: d.NeededSize, FramingUnset: d.FramingUnset, Skipped: d.Skipped, LastSkipped: d.LastSkipped,
+			UndecidedMarked: d.Marked, UndecidedWithheld: d.Withheld, LastWithheld: d.LastWithheld,
 		})
 	}
 	for _, w := range s.Busiest {

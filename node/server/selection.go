@@ -5,6 +5,7 @@ import (
 	"net/url"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/query"
@@ -29,10 +30,37 @@ func Select(parameters url.Values) (Selection, error) {
 // Filter returns the conditions for Reader.Scan.
 func (s Selection) Filter() chain.Filter { return s.search.Filter }
 
-// Matches reports whether a result of the scan also satisfies the conditions on payloads.
-func (s Selection) Matches(r *chain.Record) (bool, error) {
-	return s.search.Matches(context.Background(), r)
+// Fit says how well an entry satisfies a selection's conditions on payloads.
+type Fit int
+
+const (
+	// Excluded means that it doesn't satisfy them. That includes a missing field, and an erased payload.
+	Excluded Fit = iota
+	// Undecided means that a value can't be compared, and that nothing else excludes the entry.
+	Undecided
+	// Likely is like Undecided, but the entry matches if thresholds read numbers as people write them, such as "1,250.00".
+	Likely
+	// Certain means that it satisfies them.
+	Certain
+)
+
+// Examine applies the conditions on payloads to a result of the scan.
+func (s Selection) Examine(ctx context.Context, r *chain.Record) (Fit, error) {
+	found, err := s.search.Examine(ctx, r)
+	if err != nil || found.Answer == facts.No {
+		return Excluded, err
+	}
+	if found.Answer == facts.Yes {
+		return Certain, nil
+	}
+	if likely, err := s.search.Likely(ctx, r); !likely {
+		return Undecided, err
+	}
+	return Likely, nil
 }
+
+// IsThreshold reports whether the only condition on payloads is one such as amount > 100.
+func (s Selection) IsThreshold() bool { return s.search.IsThreshold() }
 
 // NewMatcher prepares the selection of a legal hold, for readers inside the node. It checks no rights.
 func NewMatcher(selection map[string]string) (nodeapi.Matcher, error) {

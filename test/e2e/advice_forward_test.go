@@ -131,6 +131,24 @@ func TestAdviceForwardSkipped(t *testing.T) {
 	a.resolved()
 }
 
+func TestAdviceForwardUndecided(t *testing.T) {
+	t.Parallel()
+	f := startForwarding(t, lab.Config{Nodes: 1}, "copy: {directory: ., filter: {source: shop, where: data.amount > 100}}")
+	event := testEvent("shop", 0)
+	event.Kind = "shop.quote"
+	event.Payload = []byte(`{"amount":"on request"}`)
+	ack, err := f.client.Append(f.ctx, event)
+	must(t, err)
+	a := f.advice(health.CodeForwardUndecided)
+	a.says(fmt.Sprintf("exonode get %d", ack.Sequence), "change its filter", "rename the destination")
+	f.edit("n1", "again: {directory: ., filter: {source: shop}}")
+	f.await("the entry", func(context.Context) (bool, error) {
+		files, err := filepath.Glob(filepath.Join(f.dir, "again*.jsonl"))
+		return len(files) > 0 && strings.Contains(string(contents(t, files[0])), "on request"), err
+	})
+	a.resolved()
+}
+
 func TestAdviceForwardFraming(t *testing.T) {
 	t.Parallel()
 	receiver, err := net.Listen("tcp", "127.0.0.1:0")

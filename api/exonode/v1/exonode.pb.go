@@ -6277,6 +6277,13 @@ type Destination struct {
 	LastSkipped string `protobuf:"bytes,13,opt,name=last_skipped,json=lastSkipped,proto3" json:"last_skipped,omitempty"`
 	// Its filter names no workspace. Older nodes never set this.
 	AllWorkspaces bool `protobuf:"varint,14,opt,name=all_workspaces,json=allWorkspaces,proto3" json:"all_workspaces,omitempty"`
+	// The number of entries that its filter can't decide, and that it got with a mark. The nodes share this count, which
+	// begins at the last change of settings.
+	UndecidedMarked uint64 `protobuf:"varint,15,opt,name=undecided_marked,json=undecidedMarked,proto3" json:"undecided_marked,omitempty"`
+	// The number of such entries that it didn't get.
+	UndecidedWithheld uint64 `protobuf:"varint,16,opt,name=undecided_withheld,json=undecidedWithheld,proto3" json:"undecided_withheld,omitempty"`
+	// The sequence of the last of those.
+	LastWithheld  uint64 `protobuf:"varint,17,opt,name=last_withheld,json=lastWithheld,proto3" json:"last_withheld,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6407,6 +6414,27 @@ func (x *Destination) GetAllWorkspaces() bool {
 		return x.AllWorkspaces
 	}
 	return false
+}
+
+func (x *Destination) GetUndecidedMarked() uint64 {
+	if x != nil {
+		return x.UndecidedMarked
+	}
+	return 0
+}
+
+func (x *Destination) GetUndecidedWithheld() uint64 {
+	if x != nil {
+		return x.UndecidedWithheld
+	}
+	return 0
+}
+
+func (x *Destination) GetLastWithheld() uint64 {
+	if x != nil {
+		return x.LastWithheld
+	}
+	return 0
 }
 
 // A node that is joining the cluster, or can't fetch the entries that it lacks.
@@ -8547,7 +8575,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05local\x18\x05 \x01(\bR\x05local\"8\n" +
 	"\x0eArchiveProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xba\x03\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xb9\x04\n" +
 	"\vDestination\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -8564,7 +8592,10 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\rframing_unset\x18\v \x01(\bR\fframingUnset\x12\x18\n" +
 	"\askipped\x18\f \x01(\x04R\askipped\x12!\n" +
 	"\flast_skipped\x18\r \x01(\tR\vlastSkipped\x12%\n" +
-	"\x0eall_workspaces\x18\x0e \x01(\bR\rallWorkspaces\"\x96\x01\n" +
+	"\x0eall_workspaces\x18\x0e \x01(\bR\rallWorkspaces\x12)\n" +
+	"\x10undecided_marked\x18\x0f \x01(\x04R\x0fundecidedMarked\x12-\n" +
+	"\x12undecided_withheld\x18\x10 \x01(\x04R\x11undecidedWithheld\x12#\n" +
+	"\rlast_withheld\x18\x11 \x01(\x04R\flastWithheld\"\x96\x01\n" +
 	"\x06Joiner\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +

@@ -28,6 +28,7 @@ type Search struct {
 	near      *spelling.Near   // is set if the search looks for similar spellings
 	people    *peopleSeen      // may be nil
 	UsersOnly bool             // only users' events match
+	guesses   bool             // is set by Likely
 }
 
 // New is like query.Filter, but also checks the conditions on payloads.
@@ -60,10 +61,17 @@ var (
 	NoMatch = facts.Finding{Answer: facts.No}
 )
 
-// Matches reports whether an entry is known to satisfy the search.
-func (s *Search) Matches(ctx context.Context, r *chain.Record) (bool, error) {
-	found, err := s.Examine(ctx, r)
+// Likely reports whether an entry satisfies the search if its condition is read as by facts.Condition.Likely.
+func (s *Search) Likely(ctx context.Context, r *chain.Record) (bool, error) {
+	guessing := *s
+	guessing.guesses = true
+	found, err := guessing.Examine(ctx, r)
 	return found.Answer == facts.Yes, err
+}
+
+// IsThreshold reports whether the only condition on payloads is one such as amount > 100.
+func (s *Search) IsThreshold() bool {
+	return s.text == nil && s.person == nil && s.where != nil && s.where.IsThreshold()
 }
 
 // Examine applies the conditions that the guarded reader doesn't. A request for approval has two payloads: its own, and
@@ -145,7 +153,7 @@ func (s *Search) findContent(ctx context.Context, h *chain.Header, payloads [][]
 		if h != nil {
 			header = facts.Header{Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, Subject: h.Subject, Principal: h.Principal}
 		}
-		found, err := s.where.Search(ctx, &header, payload)
+		found, err := s.applyWhere(ctx, &header, payload)
 		if err != nil || found.Answer == facts.Yes {
 			return found, err
 		}
@@ -154,6 +162,17 @@ func (s *Search) findContent(ctx context.Context, h *chain.Header, payloads [][]
 		}
 	}
 	return best, nil
+}
+
+// applyWhere applies the filter where to one payload.
+func (s *Search) applyWhere(ctx context.Context, h *facts.Header, payload []byte) (facts.Finding, error) {
+	if !s.guesses {
+		return s.where.Search(ctx, h, payload)
+	}
+	if likely, err := s.where.Likely(ctx, h, payload); !likely {
+		return NoMatch, err
+	}
+	return isMatch, nil
 }
 
 // payloadTest returns seek.Query.Payload, or nil if the search has no conditions that payloads decide alone. The test

@@ -24,6 +24,9 @@ type destinationView struct {
 	NeededSize uint64 `json:"needed_max_size,omitempty"`
 	// Skipped counts the entries that the receiver refused, on all nodes.
 	Skipped uint64 `json:"skipped_entries,omitempty"`
+	// Marked and Withheld count the entries that the filter can't decide. The destination got only the former.
+	Marked   uint64 `json:"undecided_marked_entries,omitempty"`
+	Withheld uint64 `json:"undecided_withheld_entries,omitempty"`
 	// AllWorkspaces is set if the filter names no workspace.
 	AllWorkspaces bool `json:"all_workspaces,omitempty"`
 }
@@ -32,6 +35,8 @@ func newDestinationViews(all []client.Destination, nodes map[string]*client.Stat
 	for _, d := range all {
 		v := destinationView{Name: d.Name, Target: d.Target, Sending: d.Sending, Next: d.Next, Behind: d.Behind, Lag: d.Lag.Seconds(), Problem: d.Problem}
 		v.AllWorkspaces = d.AllWorkspaces
+		v.Marked = d.Marked
+		v.Withheld = d.Withheld
 		for _, n := range nodes {
 			for _, o := range n.Destinations {
 				if o.Name == d.Name && o.Settings == d.Settings {
@@ -59,6 +64,12 @@ func (v *destinationView) print(p *cli.Page) {
 	}
 	if v.Skipped > 0 {
 		state += fmt.Sprintf("; %s refused and skipped", plural.Of(v.Skipped, "entry"))
+	}
+	if v.Marked > 0 {
+		state += fmt.Sprintf("; %s undecided and sent with a mark", plural.Of(v.Marked, "entry"))
+	}
+	if v.Withheld > 0 {
+		state += fmt.Sprintf("; %s undecided and not sent", plural.Of(v.Withheld, "entry"))
 	}
 	p.Printf("forward  %s to %s: %s\n", v.Name, v.Target, state)
 	if v.AllWorkspaces {
