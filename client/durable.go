@@ -135,8 +135,11 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	if opt.KeepBytes < 0 {
 		return nil, errors.New("client: KeepBytes must not be negative")
 	}
+	repaired := false
 	damaged := func(damage *diskqueue.CorruptError) {
-		c.log.Error("a file of queued events is damaged; the events at that place are lost, and the others will be delivered", "dir", dir, "error", damage)
+		repaired = true
+		c.log.Error("a file of queued events is damaged; the events at that place may be lost, and the others will be delivered under new numbers",
+			"dir", dir, "error", damage)
 	}
 	q, err := diskqueue.Open(dir, diskqueue.Options{MaxBytes: opt.MaxBytes, Damaged: damaged})
 	if err != nil {
@@ -149,13 +152,16 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	if err := d.load(damaged); err != nil {
 		return nil, errors.Join(fmt.Errorf("client: open the durable queue: %w", err), q.Close())
 	}
+	if repaired && d.suspect.last > 0 { // the suspect items have new IDs
+		d.suspect.last = d.lastID()
+	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	r := c.roads.own("")
 	d.lane = r.pick()
 	d.cancel = cancel
 	d.resendHint = "the program's DeadLetter function has it"
 	if d.opt.DeadLetter == nil {
-		d.resendHint = "once the cluster can accept it, run `exonode submit --file " + filepath.Join(dir, deadFile) + "`"
+		d.resendHint = fmt.Sprintf("once the cluster can accept it, run `exonode submit --file %s`", filepath.Join(dir, deadFile))
 		d.opt.DeadLetter = d.appendDeadLetter
 	}
 	go func() {
@@ -611,9 +617,12 @@ func (d *Durable) appendDeadLetter(l DeadLetter) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(d.dir, deadFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(filepath.Join(d.dir, deadFile), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
+	}
+	if endsWithinLine(f) { // after a crash or a full disk
+		line = append([]byte("\n"), line...)
 	}
 	if err := writeAndClose(f, append(line, '\n')); err != nil {
 		return err

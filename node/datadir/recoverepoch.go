@@ -70,7 +70,7 @@ func standbysFirst(a, b fsm.Server) int {
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
 }
 
-// tailIsSigned reports whether a signed event moves from raft's log to the new epoch.
+// tailIsSigned reports whether a signed event, or that of an emergency, moves from raft's log to the new epoch.
 func (s *survivor) tailIsSigned() (bool, error) {
 	tail, err := s.tail()
 	if err != nil {
@@ -81,11 +81,15 @@ func (s *survivor) tailIsSigned() (bool, error) {
 		if err := c.UnmarshalBinary(encoded); err != nil {
 			return false, err
 		}
-		if c.Batch != nil && slices.ContainsFunc(c.Batch.Events, func(p fsm.Proposal) bool { return p.ClientKeyID != "" }) {
+		if c.Batch != nil && slices.ContainsFunc(c.Batch.Events, namesEpoch) {
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+func namesEpoch(p fsm.Proposal) bool {
+	return p.ClientKeyID != "" || p.Verdict != nil && p.Verdict.Emergency != 0
 }
 
 // recentEntries is how many entries applicationsSign reads.

@@ -54,6 +54,8 @@ type item struct {
 	// lost its payload there.
 	resent, stripped bool
 	screened         uint64
+	// markedEpoch is the epoch that first acknowledged a resent event, as its sender says.
+	markedEpoch uint64
 	// searched is the chain's size at the search of an erasure with a selector, or 0.
 	searched uint64
 	// uncertain: an attempt was sent, and its outcome is unknown.

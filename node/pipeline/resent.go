@@ -64,7 +64,7 @@ func (p *Pipeline) onlyTooFast(view *fsm.View, it *item, now int64) bool {
 		return false
 	}
 	key, _ := view.RecoveryKey()
-	if _, recovered, _ := p.cfg.Find(key); !recovered { // a false mark must not hide a denial
+	if _, recovered, _ := p.cfg.Find(key); !recovered || it.markedEpoch >= view.Epoch() { // a false mark must not hide a denial
 		return false
 	}
 	rested := view.Rested().Evaluate(&it.proposal, now).Decision
@@ -113,6 +113,7 @@ func (s *screening) examine(ctx context.Context, it *item) *api.Error {
 	if err != nil {
 		return &api.Error{Code: api.BadField, Field: "extensions." + chain.ResentExtension, Message: err.Error()}
 	}
+	it.markedEpoch = mark.Epoch
 	view := p.cfg.View()
 	if chain.IsStripped(it.proposal.Extensions) {
 		return strip(view, it)

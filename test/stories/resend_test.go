@@ -330,9 +330,7 @@ func TestSignedEventsSurviveALateRecovery(t *testing.T) {
 func TestDamagedQueueDeliversItsOtherEvents(t *testing.T) {
 	withSender(t, func(t *sim.T, s *sender) {
 		s.node.Stop()
-		for _, id := range []string{"a", "b", "c"} {
-			t.Must(only(s.Enqueue(step(id))))
-		}
+		t.Must(only(s.Enqueue(step("a"), step("b"), step("c")))) // the newest batch, which a crash could have torn too
 		t.Must(s.Close())
 		files, err := filepath.Glob(filepath.Join(s.dir, "*.seg"))
 		t.Must(err)

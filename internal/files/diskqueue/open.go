@@ -159,6 +159,8 @@ func (q *Queue) load(first uint64, newest bool) (*parsed, error) {
 			return nil, fmt.Errorf("outbox: %w", err)
 		}
 		return nil, nil
+	case err != nil && q.options.Damaged != nil && !isCutOff(data[p.end:], p.salt): // it may have been synced
+		return nil, &CorruptError{File: name, Offset: p.end, What: err.Error()}
 	case err != nil:
 		if err := f.Truncate(p.end); err != nil {
 			return nil, fmt.Errorf("outbox: %w", err)

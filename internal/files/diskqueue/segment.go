@@ -213,6 +213,15 @@ func checkBatch(data []byte, salt uint32) (int64, error) {
 	return size, nil
 }
 
+// isCutOff reports whether a segment's bad end was certainly never synced: it lacks a part, or has only zeros.
+func isCutOff(end []byte, salt uint32) bool {
+	if len(end) < batchHeader || len(bytes.Trim(end, "\x00")) == 0 {
+		return true
+	}
+	headerIsIntact := binary.LittleEndian.Uint32(end[28:]) == batchCRC(end[:28], salt)
+	return headerIsIntact && batchHeader+int64(binary.LittleEndian.Uint32(end[4:])) > int64(len(end))
+}
+
 // findBatch returns the offset of the first valid batch in data.
 func findBatch(data []byte, salt uint32) (int, bool) {
 	for at := 0; ; at++ {

@@ -42,11 +42,7 @@ func (c *Config) recoveryAfter(ctx context.Context, epoch uint64) (*recovery, er
 			break
 		}
 		first = &h
-		left, err := c.epochOf(ctx, h.Sequence-1)
-		if err != nil {
-			return nil, err
-		}
-		if left <= epoch { // earlier recoveries may be in an archive
+		if c.follows(ctx, &h, epoch) { // earlier recoveries may be in an archive
 			break
 		}
 	}
@@ -58,14 +54,17 @@ func (c *Config) recoveryAfter(ctx context.Context, epoch uint64) (*recovery, er
 	return &recovery{first.Sequence, time.Unix(0, first.Time), time.Unix(0, continued)}, err
 }
 
-// epochOf returns the epoch of an entry.
-func (c *Config) epochOf(ctx context.Context, sequence uint64) (uint64, error) {
-	record, err := c.Chain.Record(ctx, sequence)
-	if err != nil {
-		return 0, err
+// follows reports whether a recovery is known to be the first after an epoch.
+func (c *Config) follows(ctx context.Context, recovery *chain.Header, epoch uint64) bool {
+	if recovery.Epoch == epoch+1 {
+		return true
 	}
-	h, err := chain.DecodeHeader(record.Header)
-	return h.Epoch, err
+	record, err := c.Chain.Record(ctx, recovery.Sequence-1)
+	if err != nil {
+		return false
+	}
+	before, err := chain.DecodeHeader(record.Header)
+	return err == nil && before.Epoch <= epoch
 }
 
 // Plan says what an erasure must remember.

@@ -6,9 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/zeebo/blake3"
@@ -56,8 +55,12 @@ func (r *linesRun) hasDeadLetters(in *eventInput) bool {
 		return false
 	}
 	lines := letterLines(in)
-	lines.Scan()
-	return isDeadLetter(lines.Bytes())
+	for range 2 { // the first may be damaged
+		if lines.Scan() && isDeadLetter(lines.Bytes()) {
+			return true
+		}
+	}
+	return false
 }
 
 func isDeadLetter(line []byte) bool {
@@ -72,7 +75,7 @@ func explainDeadLetter(line []byte, refusal error) error {
 	}
 	return &api.Error{
 		Code: api.Malformed, Message: "the line comes from a queue's dead.jsonl",
-		Hint: "name that file, and no other, with --file; it must begin with a whole line",
+		Hint: "name that file, and no other, with --file",
 	}
 }
 
@@ -98,9 +101,10 @@ func (r *linesRun) submitDeadLetters(ctx context.Context, in *eventInput) error 
 			result.Refused++
 			continue
 		}
-		if sum := blake3.Sum256(refusal.Event); !seen[sum] {
+		l := r.mend(number, refusal, event)
+		if sum := l.content(); !seen[sum] {
 			seen[sum] = true
-			batch = append(batch, r.mend(number, refusal, event))
+			batch = append(batch, l)
 		}
 		if len(batch) < letterBatch {
 			continue
@@ -119,6 +123,12 @@ func (r *linesRun) submitDeadLetters(ctx context.Context, in *eventInput) error 
 	r.bar.Done()
 	result.Seconds = time.Since(began).Seconds()
 	return r.finishDeadLetters(ctx, result)
+}
+
+// content returns a hash of the event, without what differs between two attempts to deliver it.
+func (l *deadLetter) content() [32]byte {
+	e := &l.event
+	return blake3.Sum256(fmt.Appendf(nil, "%q %q %q %q %d %s", e.Key(), e.Kind, e.Subject, e.Actor(), e.ClientTime, e.Payload))
 }
 
 // mend removes what a restore has made untrue: causes that now name other entries, and a signature for a lost epoch.
@@ -161,7 +171,10 @@ func (r *linesRun) offer(ctx context.Context, batch []*deadLetter, result *lines
 			if cli.Is[*client.IncompleteError](answer.Err) {
 				return answer.Err
 			}
-			id, retry := l.nextID(answer)
+			id, retry := l.afterDenial(answer)
+			if api.ReasonOf(answer.Err) == api.EventSealed {
+				id, retry, answer = r.afterConflict(ctx, l, answer)
+			}
 			if !retry {
 				r.countLetter(l, answer, result)
 				continue
@@ -175,49 +188,13 @@ func (r *linesRun) offer(ctx context.Context, batch []*deadLetter, result *lines
 	return nil
 }
 
-// againSuffix separates an event's own ID from the number of a further one.
-const againSuffix = ".again-"
-
-// nextID returns another ID for an event, if an answer only says that its present one is taken.
-func (l *deadLetter) nextID(answer client.Result) (id string, retry bool) {
-	own, attempt := splitID(l.event.ID)
-	sealed := api.ReasonOf(answer.Err) == api.EventSealed
-	if l.refusal.Code == api.Conflict && sealed {
-		// Counting would skip the entry that another principal has made of this very line.
-		return fmt.Sprint(own, againSuffix, l.refusal.Time.UnixMicro()), attempt == 0
-	}
-	var deniedBefore bool
-	switch api.CodeOf(answer.Err) {
-	case api.GateDenied:
-		deniedBefore = answer.Ack.Duplicate
-	case api.NotComparable:
-		deniedBefore = l.refusal.Code == api.GateDenied && api.ReasonOf(answer.Err) == api.EventRefused
-	case api.Conflict:
-		deniedBefore = l.refusal.Code == api.GateDenied && !sealed
-	}
-	return fmt.Sprint(own, againSuffix, attempt+1), deniedBefore
-}
-
-// splitID takes an ID such as 7.again-2 apart. attempt is 0 for an event's own ID.
-func splitID(id string) (own string, attempt uint64) {
-	at := strings.LastIndex(id, againSuffix)
-	if at < 0 {
-		return id, 0
-	}
-	attempt, err := strconv.ParseUint(id[at+len(againSuffix):], 10, 63)
-	if err != nil {
-		return id, 0
-	}
-	return id[:at], attempt
-}
-
 func (r *linesRun) countLetter(l *deadLetter, answer client.Result, result *linesResult) {
 	at := linePlace{Line: l.line}
 	switch code := api.CodeOf(answer.Err); {
-	case answer.Err == nil && answer.Ack.Duplicate, api.ReasonOf(answer.Err) == api.EventSealed:
+	case answer.Err == nil && answer.Ack.Duplicate:
 		result.Duplicates++
 		return
-	case api.ReasonOf(answer.Err) == api.EventErased:
+	case api.ReasonOf(answer.Err) == api.EventErased && !l.hasTakenID(): // otherwise, the erased entry is another event
 		result.Erased++
 		return
 	case answer.Err == nil:
@@ -256,6 +233,8 @@ func (r *linesRun) finishDeadLetters(ctx context.Context, result linesResult) (e
 		return cli.ErrSilent
 	case result.Queued > 0:
 		r.a.Note("the relay has queued %d: run the same command later, to see what became of them", result.Queued)
+	case filepath.Base(r.f.file) == "dead.jsonl":
+		r.a.Note("the ledger has all these events; since the sender may add others, rename the file, submit it once more, and then delete it")
 	default:
 		r.a.Note("the ledger has all these events; erasures don't reach %s, so delete it", r.f.file)
 	}

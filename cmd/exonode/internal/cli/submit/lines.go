@@ -164,6 +164,8 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 		}
 		defer func() { in.Close() }() // snapshot may replace the Closer
 		deadLetters = r.hasDeadLetters(in)
+	}
+	if in != nil && !deadLetters {
 		defer r.memory.release()
 		if err := r.continueInterrupted(ctx, in); err != nil {
 			return err
