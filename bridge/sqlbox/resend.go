@@ -169,6 +169,9 @@ func (s *Sender) trim(ctx context.Context, current api.History) error {
 
 // catchUp sends the events of an earlier history again, and returns their number.
 func (s *Sender) catchUp(ctx context.Context, earlier resend.Earlier, current api.History) (int, error) {
+	if err := s.doubtRefused(ctx, earlier.Shared); err != nil {
+		return 0, err
+	}
 	if err := s.doubtWaiting(ctx, earlier.Shared); err != nil {
 		return 0, err
 	}
@@ -191,17 +194,20 @@ func (s *Sender) catchUp(ctx context.Context, earlier resend.Earlier, current ap
 	}
 }
 
-// doubtWaiting marks the outbox's events as refused if their causes are lost. That includes those that
-// RetryRefused would offer again.
-func (s *Sender) doubtWaiting(ctx context.Context, shared uint64) error {
-	for after := ""; ; {
-		rows, err := query(ctx, s.database(), `SELECT id, event FROM exonode_outbox
-			WHERE id > $1 AND (refused IS NULL OR `+retriable+`) AND event LIKE '%"causes"%' ORDER BY id LIMIT $2`, after, batch)
-		if err != nil || len(rows) == 0 {
-			return err
+// doubtRefused keeps RetryRefused from offering the refused events whose causes are lost. It sends no probe: if another
+// event has the same ID, the answer would look like a delivery.
+func (s *Sender) doubtRefused(ctx context.Context, shared uint64) error {
+	return s.withLostCauses(ctx, retriable+" AND refused NOT LIKE '"+waitingPrefix+"%'", shared, func(doubtful []parcel) error {
+		for i := range doubtful {
+			doubtful[i].Err = doubtful[i].lostCause
 		}
-		after = rows[len(rows)-1].id
-		doubtful := slices.DeleteFunc(parse(rows, &shared), func(p parcel) bool { return p.lostCause == nil })
+		return s.settle(ctx, doubtful)
+	})
+}
+
+// doubtWaiting marks the waiting events as refused if their causes are lost.
+func (s *Sender) doubtWaiting(ctx context.Context, shared uint64) error {
+	return s.withLostCauses(ctx, "refused IS NULL OR refused LIKE '"+waitingPrefix+"%'", shared, func(doubtful []parcel) error {
 		done, failed := s.send(ctx, doubtful)
 		for i := range done {
 			if resend.Recorded(done[i].Err) {
@@ -210,7 +216,21 @@ func (s *Sender) doubtWaiting(ctx context.Context, shared uint64) error {
 				s.restored.SetAside++
 			}
 		}
-		if err := errors.Join(s.settle(ctx, done), failed); err != nil {
+		return errors.Join(s.settle(ctx, done), failed)
+	})
+}
+
+// withLostCauses passes batches of the outbox's events to handle, if they meet a condition and have a lost cause.
+func (s *Sender) withLostCauses(ctx context.Context, condition string, shared uint64, handle func([]parcel) error) error {
+	for after := ""; ; {
+		rows, err := query(ctx, s.database(), `SELECT id, event FROM exonode_outbox
+			WHERE id > $1 AND (`+condition+`) AND event LIKE '%"causes"%' ORDER BY id LIMIT $2`, after, batch)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		after = rows[len(rows)-1].id
+		doubtful := slices.DeleteFunc(parse(rows, &shared), func(p parcel) bool { return p.lostCause == nil })
+		if err := handle(doubtful); err != nil {
 			return err
 		}
 	}

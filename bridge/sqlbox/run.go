@@ -146,13 +146,10 @@ func (s *Sender) Run(ctx context.Context) {
 // sent again. It remembers no position: transactions commit in any order, so a new row may be older
 // than a delivered one.
 //
-// If events may be hidden, it delivers the visible ones. Once those run out, it returns an error that wraps [ErrHidden].
+// If events may be hidden, it delivers the visible ones, and also returns an error that wraps [ErrHidden].
 func (s *Sender) Deliver(ctx context.Context) (int, error) {
 	n, err := s.deliver(ctx)
-	if err == nil && n < batch {
-		return n, s.inspected.hidden
-	}
-	return n, err
+	return n, cmp.Or(err, s.inspected.hidden)
 }
 
 func (s *Sender) deliver(ctx context.Context) (n int, err error) {

@@ -47,35 +47,34 @@ const (
 
 // insertRow writes a row, unless it would be committed at once without the caller's consent.
 func insertRow(ctx context.Context, tx Tx, r row) error {
-	text, err := chooseInsert(ctx, tx)
-	if err != nil {
-		return err
+	switch tx.(type) {
+	case sqlTx, autocommit:
+		return r.write(ctx, tx, insert)
+	case *sql.DB:
+		return ErrNoTransaction
 	}
-	_, err = tx.ExecContext(ctx, text, r.id, r.text)
+	// PostgreSQL's probe comes first, since an error aborts a transaction there, and doesn't in SQLite.
+	_, probed := tx.ExecContext(ctx, probePostgres)
+	switch state := sqlState(probed); {
+	case probed == nil:
+		return r.write(ctx, tx, insert)
+	case state == stateNoTransaction:
+		return ErrNoTransaction
+	case state != "":
+		return probed
+	}
+	if _, err := tx.ExecContext(ctx, probeSQLite); err == nil {
+		return ErrNoTransaction
+	}
+	// Both probes also fail while PostgreSQL is unreachable. The insert must not succeed if it is back by now.
+	err := r.write(ctx, tx, insertInSQLite)
+	if sqlState(err) != "" {
+		return probed
+	}
 	return err
 }
 
-// chooseInsert returns the statement that adds a row, or ErrNoTransaction.
-func chooseInsert(ctx context.Context, tx Tx) (string, error) {
-	switch tx.(type) {
-	case sqlTx, autocommit:
-		return insert, nil
-	case *sql.DB:
-		return "", ErrNoTransaction
-	}
-	// PostgreSQL's probe comes first, since an error aborts a transaction there, and doesn't in SQLite.
-	_, err := tx.ExecContext(ctx, probePostgres)
-	switch state := sqlState(err); {
-	case err == nil:
-		return insert, nil
-	case state == stateNoTransaction:
-		return "", ErrNoTransaction
-	case state != "":
-		return "", err
-	}
-	if _, err := tx.ExecContext(ctx, probeSQLite); err == nil {
-		return "", ErrNoTransaction
-	}
-	// Both probes also fail while PostgreSQL is unreachable. The insert must not succeed if it is back by now.
-	return insertInSQLite, nil
+func (r row) write(ctx context.Context, tx Tx, text string) error {
+	_, err := tx.ExecContext(ctx, text, r.id, r.text)
+	return err
 }
