@@ -6,7 +6,6 @@ package takeover
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -26,16 +24,12 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/test/kit/kills"
-	"github.com/exonode/exonode/test/kit/processes"
+	"github.com/exonode/exonode/test/kit/sites"
 )
 
 var trials = flag.Int("trials", 2, "how often to destroy the site with a standby, and with a backup")
 
-// places counts the nodes' addresses.
-var places atomic.Int32
-
 const (
-	patience = 4 * time.Minute
 	// lag is the least number of entries that only the lost site has.
 	lag = 150
 	// pace is the time between two events.
@@ -71,72 +65,71 @@ func Trials(t *testing.T, newSender func(*testing.T) Sender) {
 }
 
 // A protection copies the first site's entries. freeze stops that, and takeOver makes the second site from the copy.
-type protection func(s *sites, first, second place) (freeze, takeOver func())
+type protection func(s *sites.Sites, first, second sites.Place) (freeze, takeOver func())
 
-func withStandby(s *sites, first, second place) (freeze, takeOver func()) {
-	standby := s.serve(second, "--standby", "--seeds", first.peer)
+func withStandby(s *sites.Sites, first, second sites.Place) (freeze, takeOver func()) {
+	standby := s.Serve(second, "--standby", "--seeds", first.Peer)
 	freeze = func() {
-		s.awaitSize(s.client(second), s.size(s.client(first)))
-		s.must(standby.Process.Signal(syscall.SIGSTOP))
+		s.AwaitSize(s.Client(second), s.Size(s.Client(first)))
+		s.Must(standby.Process.Signal(syscall.SIGSTOP))
 	}
 	return freeze, func() {
-		kill(standby)
-		s.run("cluster", "recover", "--data-dir", second.name, "--reason", "first site lost", "--yes")
+		sites.Kill(standby)
+		s.Run("cluster", "recover", "--data-dir", second.Name, "--reason", "first site lost", "--yes")
 	}
 }
 
-func withBackup(s *sites, first, second place) (freeze, takeOver func()) {
-	location := filepath.Join(s.dir, "backup")
-	follower := s.start("backup", s.command("backup", "follow", location, "--addr", first.api))
-	s.await(func() error { return s.command("backup", "verify", location).Run() })
+func withBackup(s *sites.Sites, first, second sites.Place) (freeze, takeOver func()) {
+	location := filepath.Join(s.Dir, "backup")
+	follower := s.Start("backup", s.Command("backup", "follow", location, "--addr", first.API))
+	s.Await(func() error { return s.Command("backup", "verify", location).Run() })
 	freeze = func() {
-		s.must(follower.Process.Signal(syscall.SIGTERM)) // it adds a last part
-		s.must(follower.Wait())
+		s.Must(follower.Process.Signal(syscall.SIGTERM)) // it adds a last part
+		s.Must(follower.Wait())
 	}
-	return freeze, func() { s.run("restore", location, "--data-dir", second.name, "--cluster", "cluster.json") }
+	return freeze, func() { s.Run("restore", location, "--data-dir", second.Name, "--cluster", "cluster.json") }
 }
 
 func trial(t *testing.T, protect protection, sender Sender, restart bool) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	t.Cleanup(cancel)
-	s := &sites{t: t, ctx: ctx, binary: processes.Binary(t), dir: t.TempDir()}
-	first := s.newPlace("first")
-	second := s.newPlace("second")
-	s.run("init", "--environment", "development")
-	voter := s.serve(first, "--bootstrap-expect", "1")
+	s := sites.New(t)
+	first := s.NewPlace("first")
+	second := s.NewPlace("second")
+	s.Run("init", "--environment", "development")
+	voter := s.Serve(first, "--bootstrap-expect", "1")
 	freeze, takeOver := protect(s, first, second)
 
-	old := s.client(first)
-	app := &application{sites: s, sender: sender, task: kills.Task{Dir: t.TempDir()}}
-	stop := app.run(first.api, second.api)
-	s.awaitSize(old, s.size(old)+lag)
+	old := s.Client(first)
+	app := &application{Sites: s, t: t, sender: sender, task: kills.Task{Dir: t.TempDir()}}
+	stop := app.run(first.API, second.API)
+	s.AwaitSize(old, s.Size(old)+lag)
 	freeze()
-	s.awaitSize(old, s.size(old)+lag)
-	acknowledged := s.size(old)
-	kill(voter)
+	s.AwaitSize(old, s.Size(old)+lag)
+	acknowledged := s.Size(old)
+	sites.Kill(voter)
 	if restart {
 		stop()
 	}
 
 	takeOver()
-	s.serve(second)
-	survivor := s.client(second)
+	s.Serve(second)
+	survivor := s.Client(second)
 	if restart {
-		app.run(second.api)
+		app.run(second.API)
 	}
-	shared := s.sharedSize(survivor)
+	shared := app.sharedSize(survivor)
 	if shared+lag/2 > acknowledged {
 		t.Fatalf("the trial shows nothing: the second site has %d of %d entries", shared, acknowledged)
 	}
-	s.awaitSize(survivor, acknowledged+lag)
+	s.AwaitSize(survivor, acknowledged+lag)
 	accepted := app.accepted()
-	s.await(func() error { return s.check(survivor, accepted) })
+	s.Await(func() error { return app.check(survivor, accepted) })
 	t.Logf("the site was lost with at least %d entries; all %d accepted events are in the chain once, in order", acknowledged-shared, len(accepted))
 }
 
 // application keeps a sender under load.
 type application struct {
-	*sites
+	*sites.Sites
+	t      *testing.T
 	sender Sender
 	task   kills.Task
 	next   int // the load's goroutine owns it
@@ -150,10 +143,10 @@ func (a *application) run(addresses ...string) (stop func()) {
 	a.task.Addresses = addresses
 	cmd := a.sender(a.task)
 	in, err := cmd.StdinPipe()
-	a.must(err)
+	a.Must(err)
 	out, err := cmd.StdoutPipe()
-	a.must(err)
-	a.start("sender", cmd)
+	a.Must(err)
+	a.Start("sender", cmd)
 	var load sync.WaitGroup
 	load.Go(func() { a.load(in, bufio.NewScanner(out)) })
 	stop = func() {
@@ -186,32 +179,32 @@ func (a *application) accepted() []int {
 }
 
 // sharedSize returns the number of entries that a new epoch has taken over.
-func (s *sites) sharedSize(c *client.Client) uint64 {
-	for e, err := range c.List(s.ctx, client.ListQuery{}) {
-		s.must(err)
+func (a *application) sharedSize(c *client.Client) uint64 {
+	for e, err := range c.List(a.t.Context(), client.ListQuery{}) {
+		a.Must(err)
 		if e.Header.Kind == catalog.KindChainRecover {
 			return e.Sequence
 		}
 	}
-	s.t.Fatal("the chain has no new epoch")
+	a.t.Fatal("the chain has no new epoch")
 	return 0
 }
 
 // check returns an error while an accepted event is missing. It fails the test if one is doubled or overtaken, or has an outbox.skip.
-func (s *sites) check(c *client.Client, accepted []int) error {
+func (a *application) check(c *client.Client, accepted []int) error {
 	var recorded []int
-	for e, err := range c.List(s.ctx, client.ListQuery{}) {
-		s.must(err)
+	for e, err := range c.List(a.t.Context(), client.ListQuery{}) {
+		a.Must(err)
 		if e.Header.Kind == catalog.KindOutboxSkip {
-			s.t.Fatalf("entry %d is an outbox.skip: %s", e.Sequence, e.Envelope.Payload)
+			a.t.Fatalf("entry %d is an outbox.skip: %s", e.Sequence, e.Envelope.Payload)
 		}
 		if e.Header.Kind != kills.Kind {
 			continue
 		}
 		var payload struct{ N int }
-		s.must(json.Unmarshal(e.Envelope.Payload, &payload))
+		a.Must(json.Unmarshal(e.Envelope.Payload, &payload))
 		if len(recorded) > 0 && payload.N <= recorded[len(recorded)-1] {
-			s.t.Fatalf("entry %d has event %d, after event %d", e.Sequence, payload.N, recorded[len(recorded)-1])
+			a.t.Fatalf("entry %d has event %d, after event %d", e.Sequence, payload.N, recorded[len(recorded)-1])
 		}
 		recorded = append(recorded, payload.N)
 	}
