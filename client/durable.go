@@ -99,7 +99,7 @@ type Durable struct {
 	retryDue chan struct{}
 	// erased is only used by watchHistory.
 	erased resend.Cursor
-	// warnedOf has the foreign histories of which the log has warned.
+	// warnedOf has the subjects of the log's warnings: foreign histories, and resend.RefusedWarning.
 	warnedOf sync.Map
 
 	// Only run uses the next five fields.

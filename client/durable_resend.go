@@ -59,9 +59,13 @@ func (d *Durable) checkHistory(ctx context.Context) {
 		return
 	}
 	survey, err := resend.Ask(ctx, d.c.At(Linearizable).continues, histories)
+	if resend.Refused(err, proxyStatus(err)) {
+		d.warnOfRefusedCheck(err)
+	}
 	if err != nil {
 		return // a delivery reports an outage
 	}
+	d.warnedOf.Delete(resend.RefusedWarning)
 	if len(survey.Earlier) == 0 {
 		d.warnOfForeign(survey)
 		d.delivered.Trim(survey.Current)
@@ -78,6 +82,13 @@ func (d *Durable) checkHistory(ctx context.Context) {
 		default:
 		}
 	})
+}
+
+// warnOfRefusedCheck logs once that the ledger won't say what it has, as when a restore has lost the sender's only role.
+func (d *Durable) warnOfRefusedCheck(refusal error) {
+	if _, warned := d.warnedOf.LoadOrStore(resend.RefusedWarning, true); !warned {
+		d.c.log.Warn(resend.RefusedWarning, "dir", d.dir, "error", refusal)
+	}
 }
 
 // warnOfForeign logs each history whose events the ledger doesn't get, once.
