@@ -108,7 +108,7 @@ export class Client {
 
 	/** @template Key @param {api.Outbox<Key>} outbox @param {api.DrainOnceOptions} options */
 	async drain(outbox, options = {}) {
-		checkNames(options, ["onRestored", ...callOptions]);
+		checkNames(options, ["retryRefused", "onRestored", ...callOptions]);
 		/** @type {ExonodeError[]} */
 		const postponed = [];
 		/** @type {ExonodeError[]} */

@@ -7,6 +7,7 @@
 
 import { warn } from "./failures.js";
 import { askErased } from "./history.js";
+import { decodeObject } from "./json.js";
 import { stripped } from "./marks.js";
 
 const rowsPerRead = 500;
@@ -72,7 +73,8 @@ export class ErasureFollower {
 	/** @param {string} history @param {number[]} sequences */
 	async #strip(history, sequences) {
 		const rows = await this.#kept.at(history, sequences);
-		const copies = rows.map((row) => ({ ...row, event: stripped(row.event) }));
+		// A damaged text has no members to strip, so nothing of it stays.
+		const copies = rows.map((row) => ({ ...row, event: stripped("id" in decodeObject(row.event) ? row.event : "{}") }));
 		await this.#kept.replace(history, copies);
 	}
 }

@@ -12,7 +12,7 @@ import { isListed, listed, listedEvents, numberOf, rowColumns } from "./keys.js"
 /** @typedef {Place & {event: string}} Copy  The text to keep instead of the row's own. */
 
 /** When a row that returns to the outbox is due. */
-const retryTimes = { later: "now() + interval '1 minute'", deferred: deferredUntil, never: "'infinity'" };
+export const retryTimes = { later: "now() + interval '1 minute'", deferred: deferredUntil, never: "'infinity'" };
 
 /** How long events stay if the ledger that answers can't confirm them. The right one may return. */
 const unconfirmedMs = 7 * 24 * 3600_000;

@@ -3,6 +3,7 @@
 
 /** @import * as api from "../types/index.js" */
 /** @import { Encoded } from "./events.js" */
+/** @import { Retry } from "./retry.js" */
 /** @import { Transport } from "./transport.js" */
 /** @import { Guard, Writer } from "./writer.js" */
 
@@ -41,6 +42,8 @@ export class Drainer {
 	/** How many deliveries in a row have met another history. */
 	#changes = 0;
 	#nextHiddenAt = 0;
+	/** @type {Retry | undefined} It is set while the refused rows are offered again. */
+	#retry;
 
 	/**
 	 * @param {api.Outbox<Key>} outbox @param {Transport} transport @param {Writer} writer
@@ -79,7 +82,9 @@ export class Drainer {
 	 * @param {api.DrainOnceOptions} options @param {(error: ExonodeError) => unknown} onPostponed
 	 * @param {(error: ExonodeError) => unknown} onHidden  Is told if the database may hide events. The visible ones are still delivered.
 	 */
-	async drain({ onRestored = warnOfRestored, ...options }, onPostponed, onHidden) {
+	async drain({ onRestored = warnOfRestored, retryRefused, ...options }, onPostponed, onHidden) {
+		if (retryRefused && !this.#internals) throw new TypeError("retryRefused needs a PostgresOutbox");
+		this.#retry = retryRefused ? this.#internals?.newRetry() : undefined;
 		const report = (/** @type {api.Restored} */ restored) => notify(onRestored, restored);
 		let delivered = 0;
 		this.#settled.clear();
@@ -89,7 +94,7 @@ export class Drainer {
 			const guard = await this.#resender?.prepare(options, onPostponed, report);
 			await abortable(this.#internals?.deferred.wake(), options.signal);
 			const resting = this.#stillResting();
-			const rows = await abortable(this.#outbox.due(rowsPerRead, resting), options.signal);
+			const rows = await abortable(this.#due(resting), options.signal);
 			if (rows.length === 0 && resting.length === 0) return delivered;
 			if (rows.length > 0 && rows.every((row) => this.#settled.has(rowName(row.key, row.event))))
 				throw new TypeError("the outbox's due returns rows that were just removed or postponed");
@@ -99,6 +104,14 @@ export class Drainer {
 			if (events.length === 0) await pause(restingPollMs, options.signal);
 			else delivered += await this.#deliver(events, options, onPostponed, guard);
 		}
+	}
+
+	/** @param {string[]} resting */
+	async #due(resting) {
+		const refused = await this.#retry?.due();
+		if (refused?.length) return /** @type {{key: Key, event: string}[]} */ (refused);
+		this.#retry = undefined;
+		return this.#outbox.due(rowsPerRead, resting);
 	}
 
 	/** @param {(error: ExonodeError) => unknown} onHidden */
@@ -141,6 +154,7 @@ export class Drainer {
 			}
 			if (result) this.#settled.add(rowName(event.key, event.text));
 			if (!refused) continue;
+			if (await abortable(this.#retry?.rename(event, result), options.signal)) continue;
 			await abortable(this.#outbox.postpone(event.key, result), options.signal);
 			onPostponed(result);
 		}

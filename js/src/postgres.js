@@ -13,6 +13,7 @@ import { whyHidden } from "./hidden.js";
 import { createTables, KeptTable } from "./kept.js";
 import { isListed, listed, rowColumns } from "./keys.js";
 import { checkDuration, checkInteger, checkNames } from "./options.js";
+import { Retry } from "./retry.js";
 
 /**
  * @typedef {object} Internals  What a drain needs beyond the interface Outbox.
@@ -20,6 +21,7 @@ import { checkDuration, checkInteger, checkNames } from "./options.js";
  * @property {DeferredRows} deferred
  * @property {ErasureFollower} erasures
  * @property {() => Promise<SettingsError | undefined>} whyHidden
+ * @property {() => Retry} newRetry
  */
 
 /** @type {WeakMap<object, Internals>} A user's own outbox has none. */
@@ -62,7 +64,8 @@ export class PostgresOutbox {
 )`;
 		const kept = new KeptTable(this.#database, table, keepMs, keepBytes);
 		const deferred = new DeferredRows(this.#database, this.#table);
-		internals.set(this, { kept, deferred, erasures: new ErasureFollower(kept), whyHidden: () => this.#whyHidden() });
+		const newRetry = () => new Retry(this.#database, this.#table);
+		internals.set(this, { kept, deferred, erasures: new ErasureFollower(kept), whyHidden: () => this.#whyHidden(), newRetry });
 		this.keptSchema = kept.schema;
 		this.#keeps = keepMs > 0 && kept.nameFits;
 	}

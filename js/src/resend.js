@@ -10,7 +10,7 @@
 /** @import { Transport } from "./transport.js" */
 /** @import { Writer } from "./writer.js" */
 
-import { ExonodeError, Queued } from "./errors.js";
+import { EncodingError, ExonodeError, Queued } from "./errors.js";
 import { errorOf, warn } from "./failures.js";
 import { askHistory, askShared, epochOf, inEpoch, OtherHistory, sameChain, unreachable } from "./history.js";
 import { decodeObject } from "./json.js";
@@ -29,6 +29,9 @@ import { outside } from "./workspaces.js";
 
 const rowsPerRead = 500;
 const checkEveryMs = 5000;
+const unchecked =
+	"the ledger doesn't say which delivered events it has, so lost ones can't be sent again: " +
+	"grant the sender its role again, or let /exonode.v1.LedgerService/Head pass";
 
 export class Resender {
 	#kept;
@@ -118,6 +121,7 @@ export class Resender {
 		const { current, others } = await this.#transport.retry((send) => survey(send, histories), round.options);
 		this.#history = current;
 		round.report.history = current;
+		if (!current) warnOnce(unchecked);
 		if (current && current !== this.#doubtedIn) {
 			await this.#doubtWaiting(undefined, round); // their epoch may have no kept event left
 			this.#doubtedIn = current;
@@ -198,7 +202,11 @@ export class Resender {
 		for (;;) {
 			const rows = await this.#kept.from(history, shared, rowsPerRead);
 			if (rows.length === 0) return;
-			const events = rows.map(({ key, event, millis }) => this.#encode({ key, event: marked(event, epochOf(history), millis) }, shared));
+			const events = [];
+			for (const { key, event, millis } of rows) {
+				if (typeof decodeObject(event).id !== "string") await this.#setDamagedAside({ key, event }, round);
+				else events.push(this.#encode({ key, event: marked(event, epochOf(history), millis) }, shared));
+			}
 			const { results, failure } = await this.#writer.write(events, round.options, { guard: this.#guard });
 			const places = [];
 			const copies = [];
@@ -219,6 +227,18 @@ export class Resender {
 			await this.#kept.replace(round.report.history, copies);
 			if (failure) throw failure;
 		}
+	}
+
+	/**
+	 * Marking a text that is cut off would drop its last members, and might leave a valid event in another workspace.
+	 * @param {Row} row @param {Round} round
+	 */
+	async #setDamagedAside(row, round) {
+		const remedy = "repair its row in the outbox and drain with retryRefused, or delete it";
+		const error = new EncodingError(`a kept event is damaged, and can't be sent again: ${remedy}`);
+		await this.#kept.setAside(row, error, "never");
+		round.report.setAside++;
+		round.onSetAside(error);
 	}
 
 	/**
@@ -292,7 +312,12 @@ function strippedCopy({ key, event, probe }, result) {
 /** @param {Resent} event */
 function lostCause({ id, shared }) {
 	const message = `a restore or recovery has replaced the entries from ${shared} on, so a cause may now be another entry`;
-	const error = errorOf({ code: "precondition", field: "causes", message, hint: "look the causes up, and add the event again" });
+	const error = errorOf({
+		code: "precondition",
+		field: "causes",
+		message,
+		hint: "to deliver it without its causes, drain with retryRefused",
+	});
 	return Object.assign(error, { id });
 }
 

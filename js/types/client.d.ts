@@ -81,11 +81,16 @@ export interface ExtractOptions<Kind = string> extends Filters<Kind>, CallOption
 }
 
 export interface DrainOnceOptions extends CallOptions {
+	/**
+	 * First offers all refused events of a `PostgresOutbox` again. If a denial or another event has taken an event's ID,
+	 * it gets the suffix `.again-1`. If a restore has lost one of its causes, it is sent without causes.
+	 */
+	retryRefused?: boolean | undefined;
 	/** Is called once a `PostgresOutbox` has caught up with a new epoch, after a takeover or restore. Default: a process warning. */
 	onRestored?: ((report: Restored) => unknown) | undefined;
 }
 
-export interface DrainOptions extends DrainOnceOptions {
+export interface DrainOptions extends Omit<DrainOnceOptions, "retryRefused"> {
 	/** The pause when no event is due. Default: 250. */
 	intervalMs?: number | undefined;
 	/** Gets each refusal, and each failure of the cluster or the database. Default: a process warning. */

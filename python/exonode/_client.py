@@ -201,17 +201,21 @@ class Client:
         _events.check_saveable(event, encoded)
         return encoded.text
 
-    def drain(self, outbox: Outbox, *, on_restored: Callable[[Restored], object] | None = None) -> Drained:
+    def drain(self, outbox: Outbox, *, retry_refused: bool = False, on_restored: Callable[[Restored], object] | None = None) -> Drained:
         """Delivers an outbox's events until none is due. If it raises an error, the remaining events stay there.
 
         If the database may hide events from a PostgresOutbox, it delivers the visible ones, and then raises SettingsError.
 
+        retry_refused: first offer all refused events of a PostgresOutbox again. If a denial or another event has taken
+            an event's ID, it gets the suffix .again-1. If a restore has lost one of its causes, it is sent without causes.
         on_restored: is called once a PostgresOutbox has caught up with a new epoch. Default: log a warning.
         """
         postponed: builtins.list[Error] = []
         hidden: builtins.list[Error] = []
         handlers = Handlers(postponed.append, harmless(on_restored or warn_of_restored), hidden.append)
         drainer = Drainer(self._transport, outbox, self._bound, handlers)
+        if retry_refused:
+            drainer.retry_refused()
         with drainer.connected():
             delivered = drainer.drain()
         if hidden:

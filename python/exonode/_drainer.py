@@ -14,6 +14,7 @@ from ._marks import must_wait
 from ._outbox import Handlers, Outbox
 from ._postgres import PostgresOutbox
 from ._resend import OtherHistory, Resender
+from ._retry import Retry
 from ._rows import ROWS_PER_READ, Row, is_delivered, read_rows
 from ._transport import Transport, pauses
 from ._writer import Delivery
@@ -38,6 +39,7 @@ class Drainer:
         self._bound = bound
         self._handlers = handlers
         self._resender = Resender(transport, outbox, bound, self.stop, handlers) if isinstance(outbox, PostgresOutbox) else None
+        self._retry: Retry | None = None  # while the refused rows are offered again
         self._delivered = 0
         self._next_hidden_check = -math.inf
         self._resting: dict[str, float] = {}  # the workspaces above their rate, and until when they rest
@@ -46,6 +48,12 @@ class Drainer:
     def connected(self) -> ContextManager[None]:
         """Lets the drains within it share a connection to the database."""
         return self._outbox._held() if isinstance(self._outbox, PostgresOutbox) else contextlib.nullcontext()
+
+    def retry_refused(self) -> None:
+        """Lets the next drain begin with all refused rows."""
+        if not isinstance(self._outbox, PostgresOutbox):
+            raise TypeError("retry_refused needs a PostgresOutbox")
+        self._retry = Retry(self._outbox._database, self._outbox._table)
 
     def drain(self) -> int:
         """Delivers rows until none is due, and returns their number."""
@@ -76,7 +84,7 @@ class Drainer:
             self._outbox._deferred.wake()
         now = time.monotonic()
         self._resting = {workspace: until for workspace, until in self._resting.items() if until > now}
-        due = self._outbox.due(ROWS_PER_READ, [*self._resting])
+        due = self._due()
         if not due and not self._resting:
             return False
         self._check_progress(due)
@@ -86,6 +94,12 @@ class Drainer:
         else:
             self.stop.wait(_RESTING_POLL)
         return True
+
+    def _due(self) -> Sequence[tuple[Any, str]]:
+        if self._retry and (refused := self._retry.due()):
+            return refused
+        self._retry = None
+        return self._outbox.due(ROWS_PER_READ, [*self._resting])
 
     def _check_progress(self, due: Sequence[tuple[Any, str]]) -> None:
         if due and all((str(key), str(text)) in self._settled for key, text in due):
@@ -115,10 +129,11 @@ class Drainer:
             self._delivered += len(keys)
         refusals = {row: result for row, result in results.items() if isinstance(result, Error) and not is_delivered(row, result)}
         deferred = self._defer(refusals)
+        renamed = self._retry.rename(refusals) if self._retry else set()
         # A deferred row isn't settled, since any drainer may make it due again at once.
         self._settled.update((str(row.key), row.text) for row in results if row not in deferred)
         for row, refusal in refusals.items():
-            if row not in deferred:
+            if row not in deferred and row not in renamed:
                 self._outbox.postpone(row.key, refusal)
                 self._handlers.on_postponed(refusal)
 

@@ -11,7 +11,7 @@ from ._epochs import ask_erased
 from ._errors import Error
 from ._kept import KeptTable
 from ._marks import stripped
-from ._rows import ROWS_PER_READ
+from ._rows import ROWS_PER_READ, members_of
 from ._settings import log
 from ._transport import Transport
 
@@ -59,7 +59,8 @@ class ErasureFollower:
                 return
             for start in range(0, len(answer.sequences), ROWS_PER_READ):
                 rows = self._kept.at(history, answer.sequences[start:start + ROWS_PER_READ])
-                self._kept.rewrite({key: stripped(event) for key, event in rows})
+                # A damaged text has no members to strip, so nothing of it stays.
+                self._kept.rewrite({key: stripped(event if members_of(event) else "{}") for key, event in rows})
             cursor = self._cursor = cursor._replace(since=answer.until)
             if answer.until >= answer.size:
                 return

@@ -12,7 +12,7 @@ from ._ack import Ack
 from ._deferred import DEFERRED_UNTIL
 from ._drivers import error_text
 from ._epochs import HEAD, UNREACHABLE, ask_history, ask_shared, chain_of, epoch_of
-from ._errors import Error, Queued, from_json
+from ._errors import EncodingError, Error, Queued, from_json
 from ._kept import LATER, NEVER, warn_not_kept
 from ._keys import Place
 from ._marks import erased_at, is_recorded, marked, must_wait, stripped, with_members
@@ -24,6 +24,9 @@ from ._transport import Node, Transport
 from ._writer import Delivery
 
 _CHECK_EVERY = 5  # seconds
+_UNCHECKED = ("the ledger doesn't say which delivered events it has, so lost ones can't be sent again: "
+              f"grant the sender its role again, or let {HEAD} pass")
+_DAMAGED = "a kept event is damaged, and can't be sent again: repair its row in the outbox and drain with retry_refused, or delete it"
 
 
 class OtherHistory(Error):
@@ -85,6 +88,8 @@ class Resender:
             return
         current, others = self._transport.retry(lambda node, limit: _survey(node, limit, histories), self._stop)
         self._history = current
+        if not current and self._first_time(_UNCHECKED):
+            log.warning(_UNCHECKED)
         if current and current != self._doubted_in:
             self._doubt_marked(current)
             self._doubted_in = current
@@ -146,9 +151,10 @@ class Resender:
     def _resend(self, earlier: str, shared: int) -> None:
         """After a crash in here, the events are sent once more, and the cluster recognises their IDs."""
         while lost := self._kept.since(earlier, shared, ROWS_PER_READ):
-            texts = {key: marked(event, epoch_of(earlier), millis) for key, event, millis in lost}
+            texts = {key: marked(event, epoch_of(earlier), millis) if members_of(event) else event for key, event, millis in lost}
             rows = [_probe(row) if _has_lost_cause(row, shared) else row for row in read_rows(texts.items(), self._bound)]
             delivery = Delivery(self._transport, self._stop, self.guard)
+            delivery.results.update({row: row.fault for row in rows if row.fault})
             try:
                 delivery.finish(rows)
             finally:
@@ -163,7 +169,9 @@ class Resender:
         for row, result in results:
             if isinstance(result, Ack) or erased_at(result) is not None:
                 continue
-            if is_recorded(result) or isinstance(result, Queued):
+            if row.fault:
+                self._set_row_aside(row.key, texts[row.key], EncodingError(_DAMAGED), NEVER)
+            elif is_recorded(result) or isinstance(result, Queued):
                 self._kept.forget(row.key)
             elif _has_lost_cause(row, shared):
                 self._set_row_aside(row.key, texts[row.key], _lost_cause(row, shared), NEVER)
@@ -220,6 +228,6 @@ def _probe(row: Row) -> Row:
 def _lost_cause(row: Row, shared: int) -> Error:
     message = f"a restore or recovery has replaced the entries from {shared} on, so a cause may now be another entry"
     error = from_json({"code": "precondition", "field": "causes", "message": message,
-                       "hint": "look the causes up, and add the event again"})
+                       "hint": "to deliver it without its causes, drain with retry_refused"})
     error.id = row.id
     return error

@@ -9,7 +9,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from rig import PATIENCE, Case, await_entries, free_address
+from rig import PATIENCE, Case, await_entries, free_address, recorded
 from test_guide import blocks
 
 MODELS = """
@@ -236,6 +236,8 @@ class App(Project):
         self.assertIn("the event first stays", self.manage("exonode_drain --once", fails=True))
         self.assertIn("refused earlier", self.manage("exonode_drain --once", fails=True))
         self.assertIn("1 refused", self.manage("exonode_backlog", fails=True))
+        self.assertEqual(self.manage("exonode_drain --retry-refused"), "default: 1 delivered\n")
+        self.assertEqual(recorded(ledger), ["first", "second", "first.again-1"])
 
     def test_models_in_another_database(self) -> None:
         self.db.execute(f"CREATE DATABASE {self.database}_billing")

@@ -64,6 +64,17 @@ class Draining(Case):
         self.db.execute("UPDATE audit_outbox SET retry_at = now()")
         self.assertEqual(len(ledger.drain(self.outbox).postponed), 4)
 
+    def test_a_retry_offers_each_refused_row_once_and_finds_it_a_free_id(self) -> None:
+        _, ledger = self.start_site()
+        ledger.submit_many(exonode.Event("doc.open", id=id) for id in ("taken", "taken.again-1"))
+        self.add(ledger, *range(600), workspace="system")  # more than one read, and refused for good
+        self.add(ledger, "taken")
+        self.assertEqual(len(ledger.drain(self.outbox).postponed), 601)
+        self.add(ledger, "new")
+        drained = ledger.drain(self.outbox, retry_refused=True)
+        self.assertEqual([error.id for error in drained.postponed], [str(n) for n in range(600)])
+        self.assertEqual((drained.delivered, recorded(ledger)), (2, ["taken.again-2", "new"]))
+
     def test_a_late_commit_is_not_skipped(self) -> None:
         _, ledger = self.start_site()
         with ledger.keep_draining(self.outbox):

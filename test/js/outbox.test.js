@@ -57,6 +57,20 @@ test("refused events stay, hold up no others, and are delivered later", async ()
 	assert.equal((await outbox.backlog()).refused, 1);
 });
 
+test("a retry offers each refused row once, and finds it a free ID", async () => {
+	const { outbox, log } = await setUp("retries");
+	await log.submitMany(["taken", "taken.again-1"].map((id) => ({ kind: "doc.open", data: 0, id })));
+	const events = range(600).map((n) => log.prepare("never.known", n, { id: String(n) })); // more than one read
+	await pool.query("INSERT INTO retries (event) SELECT unnest($1::text[])", [events]);
+	await outbox.add(pool, log.prepare("doc.edit", 1, { id: "taken" }), { autocommit: true });
+	assert.equal((await log.drain(outbox)).postponed.length, 601);
+	await outbox.add(pool, log.prepare("doc.edit", 2, { id: "new" }), { autocommit: true });
+	const { delivered, postponed } = await log.drain(outbox, { retryRefused: true });
+	const ids = (/** @type {{id?: string | undefined}[]} */ list) => list.map(({ id }) => id);
+	assert.deepEqual(ids(postponed), range(600).map(String));
+	assert.deepEqual([delivered, ids(await take(log.list({ kind: "doc.edit" })))], [2, ["taken.again-2", "new"]]);
+});
+
 test("refused events that are always due starve neither new events nor each other", async () => {
 	const { outbox } = await setUp("starved", 6);
 	await pool.query("UPDATE starved SET retry_at = now() - id * interval '1 second' WHERE id <= 4");

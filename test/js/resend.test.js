@@ -351,6 +351,11 @@ test("a drain strips its copies of erased entries, and only those", async (t) =>
 	);
 	assert.equal(JSON.parse(String(after.later)).data, undefined);
 	assert.equal(after.stays, before.stays);
+
+	await pool.query(`UPDATE follows_kept SET event = replace(event, '"data"', 'data"') WHERE event LIKE '%"stays"%'`);
+	site.run("redact", "--id-prefix=stays", "--reason=test", "--yes");
+	await drain();
+	assert.equal(await count(`follows_kept WHERE event = '{"exonodeerased":true}'`), 1);
 });
 
 test("the question about erasures may fail, come in parts, or be answered by another history", async (t) => {

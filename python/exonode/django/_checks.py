@@ -83,7 +83,7 @@ def _check_database(alias: str) -> list[Any]:
 def backlog_problem(backlog: Backlog, max_age: timedelta) -> str:
     """Returns what needs someone's attention, or ""."""
     if backlog.refused:
-        return "the ledger has refused events: the outbox's column error says why"
+        return "the ledger has refused events: the outbox's column error says why, and `manage.py exonode_drain --retry-refused` offers them again"
     if backlog.oldest > max_age:
         return f"an event has waited for {backlog.oldest.total_seconds():.0f} s: check that `manage.py exonode_drain` runs, and read its log"
     return ""

@@ -16,18 +16,19 @@ class Command(BaseCommand):
 
     def add_arguments(self, parser: argparse.ArgumentParser) -> None:
         parser.add_argument("--once", action="store_true", help="exit when no event is due; fail if one can't be delivered")
+        parser.add_argument("--retry-refused", action="store_true", help="like --once, but first offer all refused events again")
 
-    def handle(self, *args: Any, once: bool = False, **options: Any) -> None:
-        if once:
-            self._drain_once()
+    def handle(self, *args: Any, once: bool = False, retry_refused: bool = False, **options: Any) -> None:
+        if once or retry_refused:
+            self._drain_once(retry_refused)
         else:
             self._keep_draining()
 
-    def _drain_once(self) -> None:
+    def _drain_once(self, retry_refused: bool) -> None:
         problems = []
         for alias in aliases():
             try:
-                drained = client().drain(outbox(alias))
+                drained = client().drain(outbox(alias), retry_refused=retry_refused)
                 remaining = outbox(alias).backlog().refused
             except Exception as error:  # the other databases may work
                 problems.append(f"{alias}: events stay in the outbox: {error}")
@@ -35,7 +36,8 @@ class Command(BaseCommand):
             self.stdout.write(f"{alias}: {drained.delivered} delivered")
             problems += [f"{alias}: the event {error.id} stays in the outbox: {error}" for error in drained.postponed]
             if remaining > len(drained.postponed):
-                problems.append(f"{alias}: the outbox has events that were refused earlier: its column error says why")
+                problems.append(f"{alias}: the outbox has events that were refused earlier: its column error says why, "
+                                "and --retry-refused offers them again")
         if problems:
             raise CommandError("\n".join(problems))
 
