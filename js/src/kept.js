@@ -6,7 +6,7 @@
 
 import { deferredUntil, isDeferred } from "./deferred.js";
 import { warn } from "./failures.js";
-import { isListed, listed, listedEvents, numberOf, rowColumns } from "./keys.js";
+import { hasNumber, isListed, listed, listedEvents, numberOf, rowColumns } from "./keys.js";
 
 /** @typedef {{key: string, sequence: number}} Place  Where a history has recorded a row's event. */
 /** @typedef {Place & {event: string}} Copy  The text to keep instead of the row's own. */
@@ -135,7 +135,7 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 * @param {string} history @param {Place[]} list
 	 */
 	add(history, list) {
-		return this.#insert(history, listed, placesOf(list), "event");
+		return this.#insert(history, list, listed, placesOf(list), "event");
 	}
 
 	/**
@@ -143,16 +143,19 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 * @param {string} history @param {Copy[]} copies
 	 */
 	addCopies(history, copies) {
-		return this.#insert(history, listedEvents, JSON.stringify(copies), "listed_event");
+		return this.#insert(history, copies, listedEvents, JSON.stringify(copies), "listed_event");
 	}
 
-	/** @param {string} history @param {string} source @param {string} parameter  For the source. @param {string} column  The text to keep. */
-	async #insert(history, source, parameter, column) {
+	/**
+	 * @param {string} history @param {Place[]} list @param {string} source
+	 * @param {string} parameter  For the source. @param {string} column  The text to keep.
+	 */
+	async #insert(history, list, source, parameter, column) {
 		const query = `INSERT INTO ${this.#table} (id, event, history, sequence)
-			SELECT id, ${column}, $2, listed_sequence FROM ${this.#outbox} JOIN ${source} ON ${isListed} ORDER BY id
+			SELECT id, ${column}, $2, listed_sequence FROM ${this.#outbox} JOIN ${source} ON ${isListed} AND ${hasNumber("$3")} ORDER BY id
 			ON CONFLICT (id) DO UPDATE SET event = excluded.event, history = $2, sequence = excluded.sequence, delivered_at = now()`;
 		try {
-			await this.#database.rows(query, parameter, history);
+			await this.#database.rows(query, parameter, history, list.map(({ key }) => numberOf(key)).join(","));
 		} catch (error) {
 			if (!isPermanent(error)) throw error;
 			this.#usable = false;

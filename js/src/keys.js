@@ -19,6 +19,14 @@ export const listedEvents = `(SELECT split_part(key, ':', 1)::bigint AS listed_i
 /** Joins a table with `listed`. With "=", PostgreSQL might compute the digest of every row in the table. */
 export const isListed = `id = listed_id AND ${digest} IS NOT DISTINCT FROM listed_digest`;
 
+/**
+ * Returns a condition that rows have one of some numbers. With only `isListed`, PostgreSQL may read the whole table.
+ * @param {string} parameter  Such as "$2". Its value has the numbers, with commas between them.
+ */
+export function hasNumber(parameter) {
+	return `id = ANY (string_to_array(${parameter}, ',')::bigint[])`;
+}
+
 /** @param {string} key */
 export function numberOf(key) {
 	return key.slice(0, key.indexOf(":"));

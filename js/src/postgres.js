@@ -11,7 +11,7 @@ import { Unavailable } from "./errors.js";
 import { warn } from "./failures.js";
 import { whyHidden } from "./hidden.js";
 import { createTables, KeptTable } from "./kept.js";
-import { isListed, listed, rowColumns } from "./keys.js";
+import { hasNumber, isListed, listed, numberOf, rowColumns } from "./keys.js";
 import { checkDuration, checkInteger, checkNames } from "./options.js";
 import { Retry } from "./retry.js";
 
@@ -144,7 +144,8 @@ export class PostgresOutbox {
 
 	/** @param {string[]} keys */
 	async remove(keys) {
-		await this.#database.rows(`DELETE FROM ${this.#table} USING ${listed} WHERE ${isListed}`, keys.join(","));
+		const query = `DELETE FROM ${this.#table} USING ${listed} WHERE ${isListed} AND ${hasNumber("$2")}`;
+		await this.#database.rows(query, keys.join(","), keys.map(numberOf).join(","));
 	}
 
 	/** @param {string} key @param {api.ExonodeError} error */

@@ -126,10 +126,19 @@ def label(value: Any, name: str) -> str:
     return str(simple)
 
 
+def _integer(digits: str) -> int | Decimal:
+    """int refuses more than 4,300 digits. One such payload must not end a listing."""
+    return int(digits) if len(digits) < 4300 else Decimal(digits)
+
+
+_DECODER = json.JSONDecoder(parse_int=_integer)
+
+
 def decode(text: bytes, parse_float: Callable[[str], Any] = float) -> Any:
     try:
-        # int refuses more than 4,300 digits. One such payload must not end a listing.
-        return json.loads(text, parse_float=parse_float, parse_int=lambda n: int(n) if len(n) < 4300 else Decimal(n))
+        if parse_float is float and text.startswith(b'{"'):  # json.loads would make a new decoder for each row of an outbox
+            return _DECODER.decode(text.decode("utf-8", "surrogatepass"))
+        return json.loads(text, parse_float=parse_float, parse_int=_integer)
     except RecursionError:
         raise EncodingError("a payload has more levels than Python's json module can read") from None
 

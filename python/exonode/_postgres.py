@@ -18,7 +18,7 @@ from ._erasures import ErasureFollower
 from ._errors import Error, SettingsError
 from ._hidden import why_hidden
 from ._kept import KeptTable
-from ._keys import IS_LISTED, KEY, LISTED
+from ._keys import IS_LISTED, KEY, LISTED, number_of
 from ._settings import log
 
 # A row's workspace. Its member is the last of that name in a text from prepare; the payload may have others.
@@ -168,7 +168,9 @@ END $$"""
 
     def remove(self, keys: Sequence[str]) -> None:
         """See Outbox."""
-        self._database.query(f"DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED}", ",".join(keys))
+        numbered = "id = ANY (string_to_array($2::text, ',')::bigint[])"  # without it, PostgreSQL may read the whole table
+        self._database.query(f"DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED} AND {numbered}",
+                             ",".join(keys), ",".join(map(number_of, keys)))
 
     def postpone(self, key: str, error: Error) -> None:
         """See Outbox."""
