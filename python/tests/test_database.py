@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import queue
 from typing import Any
 
 import psycopg
 
 import exonode
 import fake
-from rig import PATIENCE, Case, recorded
+from rig import Case, recorded
 
 
 class HiddenRows(Case):
@@ -25,10 +24,9 @@ class HiddenRows(Case):
         self.add(self.ledger, "visible", "hidden")
         outbox = exonode.PostgresOutbox(self.limited)
         self.assertRaisesRegex(exonode.SettingsError, "row-level security", outbox.backlog)
-        self.assertRaisesRegex(exonode.SettingsError, "row-level security", self.ledger.drain, outbox)
-        errors: queue.Queue[Exception] = queue.Queue()
-        with self.ledger.keep_draining(outbox, on_error=errors.put):
-            advice = str(errors.get(timeout=PATIENCE)).partition("as after ")[2].partition(";")[0]
+        with self.assertRaisesRegex(exonode.SettingsError, "row-level security") as caught:
+            self.ledger.drain(outbox)
+        advice = str(caught.exception).partition("as after ")[2].partition(";")[0]
         self.assertEqual(recorded(self.ledger), ["visible"])
         self.assertEqual(exonode.PostgresOutbox(self.limited, allow_hidden=True).backlog().waiting, 0)
         self.assertEqual(self.outbox.backlog().waiting, 1)  # the owner sees all rows
@@ -66,7 +64,7 @@ class HiddenRows(Case):
 
 
 class ReusedNumbers(Case, fake.Case):
-    """While the ledger answers, the row's number passes to another event, as in a failover. test_failover has real ones."""
+    """While the ledger answers, the row's number passes to another event, as in a failover. test/senders has real ones."""
 
     def test_no_answer_affects_the_new_event(self) -> None:
         answers: list[object] = [fake.ACK, {"error": fake.error(409, "conflict")[1]}]

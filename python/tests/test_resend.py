@@ -10,7 +10,7 @@ import sqlalchemy.ext.asyncio
 import exonode
 import fake
 from exonode._marks import marked
-from rig import PATIENCE, Case, Site, await_entries, recorded
+from rig import PATIENCE, Case, Site, recorded
 
 
 class Resending(Case):
@@ -57,14 +57,6 @@ class Resending(Case):
         self.deliver()
         self.deliver()
         self.assertEqual((recorded(self.ledger), self.counts()), (["1", "2", "3", "4", "5"], [(2, 0), (1, 0)]))
-
-    def test_an_idle_drainer_notices(self) -> None:
-        self.site.back_up()
-        self.deliver(1)
-        with self.ledger.keep_draining(self.outbox, on_restored=self.reports.append):
-            self.site.restore()
-            await_entries(self.ledger, 1)
-        self.assertEqual(self.counts(), [(1, 0)])
 
     def test_events_with_lost_causes_are_set_aside(self) -> None:
         safe = self.ledger.submit("doc.open").sequence
@@ -126,6 +118,13 @@ class Resending(Case):
         self.assertEqual(self.stripped(), ["1"])
         self.assertEqual(sorted(self.column("SELECT event::json FROM audit_outbox_kept ORDER BY id")[0]),
                          ["exonodeerased", "id", "source", "specversion", "team", "time", "type", "workspace"])
+
+    def test_an_erasure_reaches_a_damaged_copy(self) -> None:
+        self.deliver(1, subject="ann")
+        self.db.execute("UPDATE audit_outbox_kept SET event = left(event, -2)")
+        self.ledger.erase("a request", subject="ann")
+        self.ledger.drain(self.outbox)
+        self.assertEqual(self.column("SELECT event FROM audit_outbox_kept"), ['{"exonodeerased":true}'])
 
     def test_a_mark_changes_no_byte_of_the_event(self) -> None:
         self.site.back_up()
@@ -294,20 +293,13 @@ class Waiting(Case):
         self.assertEqual(["wait in the outbox" in line for line in logged.output], [True])
         self.assertEqual([(r.restored, r.set_aside, r.waiting) for r in self.reports], [(1, 0, 2)])
 
-    def test_events_return_once_their_kind_does(self) -> None:
+    def test_waiting_events_dont_count_as_refused(self) -> None:
         self.site.back_up()
         self.lose_the_kind()
         with self.assertLogs("exonode", "WARNING"):
             self.assertEqual(self.drain(), exonode.Drained(0, []))
         backlog = self.outbox.backlog()
         self.assertEqual((backlog.waiting, backlog.refused, recorded(self.ledger)), (2, 0, ["other"]))
-        errors: list[Exception] = []
-        with self.assertLogs("exonode", "WARNING"), self.ledger.keep_draining(self.outbox, on_error=errors.append):
-            self.add(self.ledger, "new")
-            await_entries(self.ledger, 2)
-            self.site.run("catalog", "register", "doc.sign")
-            await_entries(self.ledger, 2, "doc.sign")
-        self.assertEqual(errors, [])
 
     def test_a_waiting_event_whose_id_is_taken_is_done(self) -> None:
         self.site.back_up()

@@ -1,10 +1,8 @@
 // @ts-check
-// Tests the outbox with databases as people have them: with tenants, roles, other encodings, and connections that go silent.
+// Tests the outbox with databases as people have them: with tenants, roles, other encodings, and adapters that never answer.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { syncBuiltinESMExports } from "node:module";
-import * as net from "node:net";
 import { after, test } from "node:test";
 import { PostgresOutbox } from "exonode";
 import { startLedger } from "exonode/testing";
@@ -79,7 +77,6 @@ test("row-level security that may hide events is reported, until the drainer see
 	const open = (options = {}) => new PostgresOutbox(shop, { table: "tenants", ...options });
 
 	await assert.rejects(open().backlog(), { name: "SettingsError", message: /row-level security.*role shop/ });
-	assert.match(await firstError(log, open()), /row-level security/);
 	await assert.rejects(log.drain(open()), /row-level security/);
 	assert.deepEqual(await recorded(), ["visible"]);
 	assert.equal((await open({ allowHidden: true }).backlog()).waiting, 0);
@@ -121,39 +118,6 @@ for (const encoding of ["latin1", "sql_ascii", "euc_jp"]) {
 		assert.equal((await outbox.backlog()).refused, 1);
 	});
 }
-
-test("a silent connection is reported and closed, and the drain continues on a new one", async (t) => {
-	/** @type {(() => void)[]} */
-	const silencers = [];
-	const endpoint = net.createServer((near) => {
-		const far = net.connect(`${host}/.s.PGSQL.5432`);
-		for (const socket of [near, far]) socket.on("error", () => {});
-		near.pipe(far).pipe(near);
-		silencers.push(() => {
-			near.unpipe(far).resume();
-			far.unpipe(near).destroy();
-		});
-	});
-	await once(endpoint.listen(0, "127.0.0.1"), "listening");
-	t.after(() => endpoint.close());
-	// With one place in the pool, nothing works again unless the silent connection gives it up.
-	const db = connect({ host: "127.0.0.1", port: Object(endpoint.address()).port, max: 1, idleTimeoutMillis: 0 });
-	t.after(() => db.end());
-	const { outbox: direct, log } = await setUp("silent");
-	await direct.add(pool, log.prepare("doc.edit", 1), autocommit);
-	const outbox = new PostgresOutbox(db, { table: "silent", timeoutMs: 2000 });
-	await db.query("SELECT 1");
-	for (const silence of silencers) silence();
-
-	const watch = await log.watch();
-	const stop = new AbortController();
-	const onError = t.mock.fn();
-	const draining = log.keepDraining(outbox, { signal: stop.signal, onError });
-	await take(watch, 1);
-	stop.abort();
-	await draining;
-	assert.match(String(onError.mock.calls[0]?.arguments), /the database has not answered/);
-});
 
 test("an adapter or a user's own outbox that never answers fails the call", async (t) => {
 	const never = () => new Promise(() => {});

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the packed JavaScript package outside the checkout, and tests it there: run.sh EXONODE PART...
-# A part is lab, guide, or NAME for NAME.test.js. Needs Node.js 20, npm, openssl, PostgreSQL, PgBouncer and Chromium.
+# A part is lab, guide, or NAME for NAME.test.js. Needs Node.js 20, npm, openssl, PostgreSQL and Chromium.
 set -euo pipefail
 unset "${!EXONODE_@}"
 EXONODE_BINARY=$(realpath "$1")

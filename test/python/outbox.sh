@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Installs the Python client outside the checkout, and tests its outbox there: outbox.sh EXONODE PART...
-# A part is trials, or NAME for python/tests/test_NAME.py. Needs PostgreSQL. The part failover also needs PgBouncer,
-# and the part javascript needs npm.
+# A part is trials, or NAME for python/tests/test_NAME.py. Needs PostgreSQL. The part javascript also needs npm.
 set -euo pipefail
 unset "${!EXONODE_@}" PYTHONPATH
 EXONODE_BINARY=$(realpath "$1")
