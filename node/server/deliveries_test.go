@@ -103,6 +103,7 @@ func TestEqualDeliveries(t *testing.T) {
 		}},
 		"a record's own ID": {mapping.Spec{Kind: "shop.event", IDFrom: ".type"}, []delivery{
 			{failedSignIn, first, 1}, {failedSignIn, second, 0}, {unreadable, first, 1}, {unreadable, first, 0}, {unreadable, second, 1},
+			{unreadable, nil, 1}, {unreadable, nil, 1},
 		}},
 		"digest": {mapping.Spec{Kind: "shop.event", IDFrom: "digest"}, []delivery{{failedSignIn, first, 1}, {failedSignIn, second, 0}, {failedSignIn, nil, 0}}},
 		"place":  {mapping.Spec{Builtin: "syslog"}, []delivery{{line, first, 1}, {line, first, 0}, {line, second, 1}}},

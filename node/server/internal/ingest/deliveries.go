@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/exonode/exonode/api/intake"
 )
@@ -37,12 +38,15 @@ type delivery struct {
 	id string
 	// attempt differs between requests, except for the replay of a signed one.
 	attempt string
+	// readable is set if a record can be read.
+	readable bool
 }
 
 // identify returns the identity of a delivery. signed is nil if the hook has no signature.
 func identify(h http.Header, signed *Signed, items []*intake.Item) delivery {
+	readable := slices.ContainsFunc(items, func(it *intake.Item) bool { return it.Err == nil })
 	if signed != nil { // anyone who has captured the request can change its other headers
-		return delivery{id: withRecords(signed.ID, items), attempt: signed.Time}
+		return delivery{id: withRecords(signed.ID, items), attempt: signed.Time, readable: readable}
 	}
 	id := ""
 	for _, name := range deliveryHeaders { // all of them, since one may be the same in every delivery
@@ -50,7 +54,7 @@ func identify(h http.Header, signed *Signed, items []*intake.Item) delivery {
 			id += fmt.Sprintf("%s %q ", name, value)
 		}
 	}
-	return delivery{id: withRecords(id, items), attempt: rand.Text()}
+	return delivery{id: withRecords(id, items), attempt: rand.Text(), readable: readable}
 }
 
 // withRecords adds a hash of a delivery's records to its ID, so that an ID that is reused for other records names another
@@ -75,10 +79,11 @@ func withRecords(id string, items []*intake.Item) string {
 // scope returns the text that tells a record's events from those of equal records in other deliveries. It returns "" if equal
 // records are the same event.
 func (d delivery) scope(from *intake.Source, it *intake.Item, unreadable bool) string {
+	recognisable := mapsIDs(from) && d.readable // by the IDs of its records
 	switch {
-	case mapsIDs(from) && (unreadable || from.PlacedID(it)):
+	case recognisable && (unreadable || from.PlacedID(it)):
 		return d.id
-	case mapsIDs(from):
+	case recognisable:
 		return ""
 	case d.id != "":
 		return d.id
