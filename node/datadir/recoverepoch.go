@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/standby"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // This file chooses the number of a recovery's epoch. A survivor can't know whether another one was recovered before it, so
@@ -99,12 +101,13 @@ const recentEntries = 10_000
 // survivor lacks.
 func (s *survivor) applicationsSign() bool {
 	size := s.FSM.View().Head().Size
+	entries := s.Ledger.Reader(context.Background(), ledger.ReachPeers)
 	for back := uint64(1); back <= min(size, recentEntries); back++ {
-		record, err := s.Ledger.Record(size - back)
+		header, err := entries.Header(size - back)
 		if err != nil { // it is archived or damaged, and a recovery needs neither
 			return false
 		}
-		h, err := chain.DecodeHeader(record.Header)
+		h, err := chain.DecodeHeader(header)
 		if err == nil && h.ClientKeyID != "" && h.Workspace != catalog.SystemWorkspace {
 			return true
 		}
