@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/datadir"
 )
 
@@ -23,7 +24,7 @@ func TestLostNodes(t *testing.T) {
 func TestRecoveryEndsWithTheRemainingSteps(t *testing.T) {
 	report := func(plan datadir.RecoveryPlan) string {
 		v := recoveryView{RecoveryPlan: plan, Done: true}
-		return cli.Render(v.print) + cli.Render(func(p *cli.Page) { v.advise(p, "data") })
+		return cli.Render(v.print) + cli.Render(func(p *cli.Page) { v.advise(p, &node.RecoverConfig{DataDir: "data"}, "") })
 	}
 	voter := report(datadir.RecoveryPlan{})
 	standby := report(datadir.RecoveryPlan{Standby: true, Archived: 1594, Lost: []datadir.LostNode{{NodeID: "nzzz"}}})
