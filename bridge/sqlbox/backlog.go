@@ -12,28 +12,6 @@ import (
 
 // This file tells the operator about events that aren't delivered.
 
-// lostCausePrefix begins the column refused if a restore has replaced one of the event's causes. The ledger would accept
-// such an event, with another entry as its cause.
-const lostCausePrefix = "lost cause: "
-
-// retriable selects the refused rows that may be offered again. Version 0.5.0 stored a lost cause without the prefix.
-const retriable = "refused NOT LIKE '" + lostCausePrefix + "%' AND refused NOT LIKE 'precondition: a restore%'"
-
-const retryRefused = "UPDATE exonode_outbox SET refused = NULL WHERE " + retriable
-
-// RetryRefused offers the refused events again, and returns their number. Call it after you have removed the reason, as by
-// registering a kind. A running [Sender] then delivers them, or marks them as refused again.
-//
-// It leaves out the events whose causes a restore has replaced. Look their causes up, add them again, and delete their rows.
-func RetryRefused(ctx context.Context, db *sql.DB) (int, error) {
-	result, err := db.ExecContext(ctx, retryRefused)
-	if err != nil {
-		return 0, fmt.Errorf("sqlbox: offer the refused events again: %w", err)
-	}
-	n, err := result.RowsAffected()
-	return int(n), err
-}
-
 // Backlog describes the events in an outbox. Raise an alarm if any is refused, or if the oldest one is old.
 type Backlog struct {
 	// Waiting is the number of all events.
@@ -89,7 +67,7 @@ func (s *Sender) remind(ctx context.Context) error {
 	backlog, err := countEvents(ctx, s.database())
 	if backlog.Refused > 0 {
 		slog.WarnContext(ctx, "exonode_outbox has refused events; its column refused says why; "+
-			"to offer them again, call sqlbox.RetryRefused or run the statement", "refused", backlog.Refused, "statement", retryRefused)
+			"to offer them again, call sqlbox.RetryRefused", "refused", backlog.Refused)
 	}
 	return err
 }

@@ -89,6 +89,9 @@ func (s *Sender) check(ctx context.Context, changed *resend.Changed) (int, error
 	survey, err := resend.Ask(ctx, s.continues(changed), histories)
 	if err != nil && changed == nil {
 		// The address may refuse only this question. If it has another history, it turns the next events away.
+		if resend.Refused(err, proxyStatus(err)) { // as when a restore has lost the sender's only role
+			warnOnce(ctx, resend.RefusedWarning, err.Error())
+		}
 		s.guard = cmp.Or(s.guard, new(api.History))
 		return 0, nil
 	}
@@ -194,10 +197,10 @@ func (s *Sender) catchUp(ctx context.Context, earlier resend.Earlier, current ap
 	}
 }
 
-// doubtRefused keeps RetryRefused from offering the refused events whose causes are lost. It sends no probe: if another
+// doubtRefused tells RetryRefused which refused events have lost their causes. It sends no probe: if another
 // event has the same ID, the answer would look like a delivery.
 func (s *Sender) doubtRefused(ctx context.Context, shared uint64) error {
-	return s.withLostCauses(ctx, retriable+" AND refused NOT LIKE '"+waitingPrefix+"%'", shared, func(doubtful []parcel) error {
+	return s.withLostCauses(ctx, "NOT "+hasLostCause+" AND refused NOT LIKE '"+waitingPrefix+"%'", shared, func(doubtful []parcel) error {
 		for i := range doubtful {
 			doubtful[i].Err = doubtful[i].lostCause
 		}

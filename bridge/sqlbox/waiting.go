@@ -25,6 +25,8 @@ func (p *parcel) refusal(ctx context.Context) string {
 	case p.waits():
 		warnOnce(ctx, resend.WaitingWarning, p.Err.Error())
 		return waitingPrefix + reason
+	case takesID(p.Err):
+		return reason + takenSuffix
 	}
 	return reason
 }

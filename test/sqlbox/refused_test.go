@@ -49,11 +49,16 @@ func TestRetryRefused(t *testing.T) {
 			}
 			t.Run("a new process reports them", func(t *testing.T) { run(t, sender).await(t, "refused=3") })
 
-			if n, err := sqlbox.RetryRefused(t.Context(), db); n != 1 || err != nil {
-				t.Errorf("%d events are offered again, want 1: %v", n, err)
+			if n, err := sqlbox.RetryRefused(t.Context(), db); n != 3 || err != nil {
+				t.Errorf("%d events are offered again, want 3: %v", n, err)
+			}
+			var withCauses int
+			must(t, db.QueryRow(`SELECT count(*) FROM exonode_outbox WHERE event LIKE '%"causes"%'`).Scan(&withCauses))
+			if withCauses != 0 {
+				t.Error("an event still has a cause that now names another entry")
 			}
 			deliver(second)
-			if got := strings.Join(second.ids, " "); got != "other a c b" {
+			if got := strings.Join(second.ids, " "); got != "other a c b stale old" {
 				t.Errorf("the ledger has %q", got)
 			}
 		})

@@ -3,35 +3,17 @@ package submit
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // This file gives a refused event another ID if its own is taken. A repeat of the command arrives at the same ID.
 
-// againSuffix separates an event's own ID from the number of a further one.
-const againSuffix = ".again-"
-
-// splitID takes an ID such as 7.again-2 apart. number is 0 for an event's own ID.
-func splitID(id string) (own string, number uint64) {
-	at := strings.LastIndex(id, againSuffix)
-	if at < 0 {
-		return id, 0
-	}
-	number, err := strconv.ParseUint(id[at+len(againSuffix):], 10, 63)
-	if err != nil {
-		return id, 0
-	}
-	return id[:at], number
-}
-
 // hasTakenID reports whether the event still has the ID for which it was refused, since another event had it.
 func (l *deadLetter) hasTakenID() bool {
-	_, number := splitID(l.event.ID)
+	_, number := resend.SplitID(l.event.ID)
 	return l.refusal.Code == api.Conflict && number == 0
 }
 
@@ -46,15 +28,14 @@ func (l *deadLetter) afterDenial(answer client.Result) (id string, retry bool) {
 	case api.Conflict:
 		retry = l.refusal.Code == api.GateDenied
 	}
-	own, number := splitID(l.event.ID)
-	return fmt.Sprint(own, againSuffix, number+1), retry
+	return resend.NextID(l.event.ID), retry
 }
 
 // afterConflict decides what it means that an entry has the event's ID. It may be this event from another principal, and is
 // then a duplicate. If it is another event, this one gets an ID with the time of its refusal. If neither is known, the conflict stands.
 func (r *linesRun) afterConflict(ctx context.Context, l *deadLetter, conflict client.Result) (id string, retry bool, _ client.Result) {
-	own, number := splitID(l.event.ID)
-	id = fmt.Sprint(own, againSuffix, l.refusal.Time.UnixMicro())
+	own, number := resend.SplitID(l.event.ID)
+	id = resend.FurtherID(own, uint64(l.refusal.Time.UnixMicro()))
 	same, known := r.entryIs(ctx, api.AsError(conflict.Err).Sequence, l)
 	if same || id == l.event.ID || !known && number > 0 {
 		return "", false, client.Result{Ack: client.Ack{Duplicate: true}}
