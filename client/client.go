@@ -22,19 +22,21 @@ import (
 type Client struct {
 	Reader
 
-	cfg       Config
-	log       *slog.Logger
-	name      string // identifies this client to the cluster: only it can get its permits again
-	http      *http.Client
-	endpoints []*endpoint
-	roads     *roads
-	detector  *proxyDetector
-	ownHTTP   *transport // nil if the caller provided one
-	audited   bool       // `exonode audit run` started this process
-	away      bool       // and keeps the node from answering
-	calls     sync.Pool  // of *call
-	histories histories
-	narrowing narrowing
+	cfg Config
+	log *slog.Logger
+	// durableLog gets the warnings of a Durable, which has no caller to tell.
+	durableLog *slog.Logger
+	name       string // identifies this client to the cluster: only it can get its permits again
+	http       *http.Client
+	endpoints  []*endpoint
+	roads      *roads
+	detector   *proxyDetector
+	ownHTTP    *transport // nil if the caller provided one
+	audited    bool       // `exonode audit run` started this process
+	away       bool       // and keeps the node from answering
+	calls      sync.Pool  // of *call
+	histories  histories
+	narrowing  narrowing
 
 	// current is the index of the endpoint that unary calls try first.
 	current atomic.Uint32
@@ -54,11 +56,12 @@ type Client struct {
 // caller must close the client.
 func New(cfg Config) (*Client, error) {
 	configured := cfg.Workspace // withDefaults replaces ""
+	durableLog := orStderr(cfg.Logger)
 	cfg, urls, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, log: cfg.Logger, name: newID(cfg.Rand), audited: os.Getenv(auditrun.Env) != ""}
+	c := &Client{cfg: cfg, log: cfg.Logger, durableLog: durableLog, name: newID(cfg.Rand), audited: os.Getenv(auditrun.Env) != ""}
 	c.narrowing = narrowing{configured}
 	c.Reader = Reader{c: c, level: cfg.Consistency}
 	c.calls.New = func() any { return &call{done: make(chan struct{}, 1)} }

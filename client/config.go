@@ -79,7 +79,7 @@ type Config struct {
 	// Transport, appends don't use the framed protocol, which is cheaper.
 	Transport http.RoundTripper
 	// Logger gets failovers (Info) and retries (Debug). If it is nil, they are discarded. Payloads
-	// are never logged.
+	// are never logged. It also gets a Durable's warnings, which otherwise go to standard error.
 	Logger *slog.Logger
 	// OnHistoryChange is called if acknowledgements begin to come from another chain or epoch, but at most once per
 	// minute for each history. It must be safe for concurrent use, and must neither block nor wait for this client.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -79,6 +80,7 @@ type DeadLetter struct {
 // lost event.
 type Durable struct {
 	c    *Client
+	log  *slog.Logger
 	lane *lane
 	q    *diskqueue.Queue
 	// delivered has copies of the items that have left q, to send them again after a takeover or a restore.
@@ -138,7 +140,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	repaired := false
 	damaged := func(damage *diskqueue.CorruptError) {
 		repaired = true
-		c.log.Error("a file of queued events is damaged; the events at that place may be lost, and the others will be delivered under new numbers",
+		c.durableLog.Error("a file of queued events is damaged; the events at that place may be lost, and the others will be delivered under new numbers",
 			"dir", dir, "error", damage)
 	}
 	q, err := diskqueue.Open(dir, diskqueue.Options{MaxBytes: opt.MaxBytes, Damaged: damaged})
@@ -146,7 +148,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 		return nil, fmt.Errorf("client: open the durable queue: %w", err)
 	}
 	d := &Durable{
-		c: c, q: q, dir: dir, opt: opt, ended: make(chan struct{}), progress: make(chan struct{}),
+		c: c, log: c.durableLog, q: q, dir: dir, opt: opt, ended: make(chan struct{}), progress: make(chan struct{}),
 		newEpoch: make(chan struct{}, 1), cleanUpDue: make(chan struct{}, 1), retryDue: make(chan struct{}, 1),
 	}
 	if err := d.load(damaged); err != nil {
@@ -189,7 +191,7 @@ func (d *Durable) load(damaged func(*diskqueue.CorruptError)) (err error) {
 		Bytes:         cmp.Or(d.opt.KeepBytes, resend.DefaultKeepBytes),
 		ReservedSpace: cmp.Or(d.opt.MaxBytes, defaultQueueBytes),
 	}
-	if d.delivered, err = delivered.Open(filepath.Join(d.dir, deliveredFolder), limits, d.c.log); err != nil {
+	if d.delivered, err = delivered.Open(filepath.Join(d.dir, deliveredFolder), limits, d.log); err != nil {
 		return err
 	}
 	if err := d.dropDelivered(); err != nil {
@@ -358,7 +360,7 @@ func (d *Durable) run(ctx context.Context) error {
 			return err
 		}
 		d.update(func() { d.lastErr = err })
-		d.c.log.Warn("failed to deliver queued events; will retry", "dir", d.dir, "error", err, "waiting", d.Len())
+		d.log.Warn("failed to deliver queued events; will retry", "dir", d.dir, "error", err, "waiting", d.Len())
 		if sleep(ctx, max(pace.next(), retryAfter(err))) != nil {
 			return ErrClosed
 		}
@@ -584,7 +586,7 @@ func (d *Durable) recordAndRemember(ctx context.Context, p *delivery, ack Ack, r
 
 // storeRefused stores a refused event as a dead letter.
 func (d *Durable) storeRefused(p *delivery, refused *api.Error) error {
-	d.c.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code), "hint", d.resendHint)
+	d.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code), "hint", d.resendHint)
 	if err := d.opt.DeadLetter(DeadLetter{Event: p.event, Err: refused, Duplicate: p.duplicate}); err != nil {
 		return fmt.Errorf("store a refused event as a dead letter: %w", err)
 	}

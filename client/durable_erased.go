@@ -39,7 +39,7 @@ func (d *Durable) stripErased(ctx context.Context, current api.History) {
 		return d.shedQueue()
 	})
 	if err != nil {
-		d.c.log.Warn("failed to delete the copies of erased events; will retry", "dir", d.dir, "error", err)
+		d.log.Warn("failed to delete the copies of erased events; will retry", "dir", d.dir, "error", err)
 	}
 }
 

@@ -87,7 +87,7 @@ func (d *Durable) checkHistory(ctx context.Context) {
 // warnOfRefusedCheck logs once that the ledger won't say what it has, as when a restore has lost the sender's only role.
 func (d *Durable) warnOfRefusedCheck(refusal error) {
 	if _, warned := d.warnedOf.LoadOrStore(resend.RefusedWarning, true); !warned {
-		d.c.log.Warn(resend.RefusedWarning, "dir", d.dir, "error", refusal)
+		d.log.Warn(resend.RefusedWarning, "dir", d.dir, "error", refusal)
 	}
 }
 
@@ -95,7 +95,7 @@ func (d *Durable) warnOfRefusedCheck(refusal error) {
 func (d *Durable) warnOfForeign(survey resend.Survey) {
 	for _, h := range survey.Foreign {
 		if _, warned := d.warnedOf.LoadOrStore(h, true); !warned {
-			d.c.log.Warn("delivered events are not sent again, since the ledger doesn't follow the history that acknowledged them",
+			d.log.Warn("delivered events are not sent again, since the ledger doesn't follow the history that acknowledged them",
 				"dir", d.dir, "acknowledged_by", h.String(), "ledger", survey.Current.String(),
 				"hint", "if this ledger should have them, see \"Which epoch begins\" in docs/repair/recover.md")
 		}
@@ -112,7 +112,7 @@ func (d *Durable) catchUp(ctx context.Context, cause error) error {
 	}
 	survey, err := resend.Ask(ctx, reader.continues, d.delivered.Histories())
 	if resend.Refused(err, proxyStatus(err)) {
-		d.c.log.Warn(resend.RefusedWarning, "dir", d.dir, "error", err)
+		d.log.Warn(resend.RefusedWarning, "dir", d.dir, "error", err)
 		d.expected = &named
 		d.resume()
 		return nil
@@ -171,7 +171,7 @@ func (d *Durable) reportRestored(current api.History) {
 	report.History = current
 	report.Waiting = d.waiting.Len()
 	d.restored = Restored{}
-	d.c.log.Warn("caught up with a new epoch", "dir", d.dir, "history", current.String(), "restored", report.Events, "set_aside", report.SetAside,
+	d.log.Warn("caught up with a new epoch", "dir", d.dir, "history", current.String(), "restored", report.Events, "set_aside", report.SetAside,
 		"erased", report.Erased, "waiting", report.Waiting)
 	if d.opt.Restored != nil {
 		d.opt.Restored(report)
@@ -205,7 +205,7 @@ func (d *Durable) retryIfDue(ctx context.Context) error {
 	d.restored = Restored{}
 	err := d.retryWaiting(ctx, math.MaxUint64)
 	if r := d.restored; r != (Restored{}) {
-		d.c.log.Warn("sent waiting events again", "dir", d.dir, "restored", r.Events, "set_aside", r.SetAside, "erased", r.Erased, "waiting", d.waiting.Len())
+		d.log.Warn("sent waiting events again", "dir", d.dir, "restored", r.Events, "set_aside", r.SetAside, "erased", r.Erased, "waiting", d.waiting.Len())
 	}
 	d.restored = Restored{}
 	return err
@@ -244,7 +244,7 @@ func (d *Durable) resendWindow(ctx context.Context, records []delivered.Record, 
 			continue
 		}
 		if acknowledgedBy != nil && len(waiting) == 0 {
-			d.c.log.Warn(resend.WaitingWarning, "dir", d.dir, "error", err)
+			d.log.Warn(resend.WaitingWarning, "dir", d.dir, "error", err)
 		}
 		r.Data = encodeItem(&window[i].event)
 		waiting = append(waiting, r)

@@ -90,12 +90,16 @@ func historyIn(header http.Header) api.History {
 // logHistoryChanges returns the default of Config.OnHistoryChange. log may be nil.
 func logHistoryChanges(log *slog.Logger) func(HistoryChange) {
 	return func(c HistoryChange) {
-		to := log
-		if to == nil { // not slog.Default, whose handler may submit events through this client
-			to = slog.New(slog.NewTextHandler(os.Stderr, nil))
-		}
-		to.Warn("another history acknowledges this client's events", "now", c.To.String(), "before", c.From.String(), "hint", historyAdvice)
+		orStderr(log).Warn("another history acknowledges this client's events", "now", c.To.String(), "before", c.From.String(), "hint", historyAdvice)
 	}
+}
+
+// orStderr returns the logger for a warning that someone must see. log may be nil.
+func orStderr(log *slog.Logger) *slog.Logger {
+	if log == nil { // not slog.Default, whose handler may submit events through this client
+		return slog.New(slog.NewTextHandler(os.Stderr, nil))
+	}
+	return log
 }
 
 // reportEvery is the shortest time between two reports of a change to the same history. Behind a load balancer, two

@@ -136,7 +136,7 @@ func (d *Durable) recordNumber(ctx context.Context, p *delivery, ack Ack, refuse
 	case code == api.Conflict, code == api.NotComparable, code == api.Queued:
 		return nil // queued by a relay, or explained before a crash, when the reason was another one
 	case err != nil:
-		d.c.log.Warn("failed to record what became of a queued event; its number is missing in the chain",
+		d.log.Warn("failed to record what became of a queued event; its number is missing in the chain",
 			"item", p.item.String(), "source", p.event.Source, "id", p.event.ID, "error", err)
 	}
 	return nil
