@@ -49,7 +49,7 @@ func TestRestore(t *testing.T) {
 	}
 
 	var epoch uint64
-	for range 2 {
+	for round := range 2 {
 		copied(backup, data)
 		must(t, os.WriteFile(newest, final.Bytes(), 0o600))
 		if said := c.recovers(0, "--data-dir", data, "--checkpoint", newest, "--reason", "restored", "--yes"); strings.Contains(said, "log key") {
@@ -66,7 +66,7 @@ func TestRestore(t *testing.T) {
 		if said := watch("n1"); !strings.Contains(said, "behind that had been signed") {
 			t.Errorf("the monitor does not tell what is lost:\n%s", said)
 		}
-		if epoch == 0 {
+		if round == 0 {
 			c.kill("n1")
 		}
 	}
