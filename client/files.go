@@ -34,14 +34,3 @@ func writeAndClose(f *os.File, b []byte) error {
 	}
 	return errors.Join(err, f.Close())
 }
-
-// endsWithinLine reports whether a file's last line lacks its line feed.
-func endsWithinLine(f *os.File) bool {
-	info, err := f.Stat()
-	if err != nil || info.Size() == 0 {
-		return false
-	}
-	var last [1]byte
-	_, err = f.ReadAt(last[:], info.Size()-1)
-	return err == nil && last[0] != '\n'
-}
