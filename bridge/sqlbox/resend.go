@@ -223,7 +223,7 @@ func (s *Sender) doubtWaiting(ctx context.Context, shared uint64) error {
 	})
 }
 
-// withLostCauses passes batches of the outbox's events to handle, if they meet a condition and have a lost cause.
+// withLostCauses finds the outbox's events that meet a condition and have a lost cause. It calls handle for each batch.
 func (s *Sender) withLostCauses(ctx context.Context, condition string, shared uint64, handle func([]parcel) error) error {
 	for after := ""; ; {
 		rows, err := query(ctx, s.database(), `SELECT id, event FROM exonode_outbox
