@@ -79,7 +79,8 @@ func withRecords(id string, items []*intake.Item) string {
 // scope returns the text that tells a record's events from those of equal records in other deliveries. It returns "" if equal
 // records are the same event.
 func (d delivery) scope(from *intake.Source, it *intake.Item, unreadable bool) string {
-	recognisable := mapsIDs(from) && d.readable // by the IDs of its records
+	// The senders of built-in mappings put an ID or a time into each record, even into one that we can't read.
+	recognisable := mapsIDs(from) && (d.readable || from.Mapping.File().Builtin != "")
 	switch {
 	case recognisable && (unreadable || from.PlacedID(it)):
 		return d.id
