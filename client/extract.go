@@ -26,11 +26,13 @@ type ExtractQuery struct {
 	// Keep has the ascending sequences of the previous extract. Set it if the filter has Text, Where, Person, Subject
 	// or Actor. An entry whose payload has been erased since may not match these, and would seem to have disappeared.
 	Keep []uint64
-	// Complete asks for a proof that no event is missing. Filter must have a Workspace, and may have only TimeFrom and TimeTo
-	// beside it. The extract reaches to the tallies around that period. Its first line may take a minute, and follow empty lines.
-	Complete bool
-	// Steps asks for the changes of the cluster's keys, and for the log's restores and recoveries.
-	Steps bool
+	// Complete requires a proof that no event is missing. Filter must have a Workspace, and may have only TimeFrom and TimeTo
+	// beside it. The extract reaches to the tallies around that period. Without TimeTo, it may lack the events of the last
+	// minute. By default, the node adds that proof if it can. NoProof asks for exactly the matching entries instead.
+	Complete, NoProof bool
+	// NoSteps leaves out the changes of the cluster's keys, the log's restores and recoveries, and the proofs of expiry.
+	// Steps asks for them. That is the default, except on a node of release 0.5.0.
+	Steps, NoSteps bool
 	// Witnessed waits until a quorum of outside witnesses has cosigned the extract's checkpoint.
 	Witnessed bool
 }
@@ -62,11 +64,11 @@ func (r Reader) extractParameters(q ExtractQuery) url.Values {
 	for name, value := range api.Selection(q.Filter, q.From, q.To) {
 		query.Set(name, value)
 	}
-	if q.Complete {
-		query.Set("complete", "true")
+	if q.Complete || q.NoProof {
+		query.Set("complete", fmt.Sprint(q.Complete))
 	}
-	if q.Steps {
-		query.Set("steps", "true")
+	if q.Steps || q.NoSteps {
+		query.Set("steps", fmt.Sprint(q.Steps))
 	}
 	if q.Witnessed {
 		query.Set("witnessed", "true")

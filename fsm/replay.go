@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/sweeproot"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
@@ -40,6 +41,8 @@ type Replay struct {
 	// Tally, if not nil, gets each chain.tally.begin and chain.tally once it is folded. Replay has no counts, so it leaves
 	// the check of a tally's root to its caller.
 	Tally func(*chain.Header) error
+	// SweepRoot is like Tally, for each sweep's root. It also gets the effect of the earlier sweeps.
+	SweepRoot func(*chain.Header, *chain.Expiry) error
 
 	state state
 	owner *gates.Owner // owns the meter in state
@@ -167,6 +170,9 @@ func (r *Replay) fold(e *chain.Entry, about subject, payload []byte) error {
 	}
 	if r.Tally != nil && isOfTally(h) {
 		return r.Tally(h)
+	}
+	if r.SweepRoot != nil && sweeproot.Is(h) {
+		return r.SweepRoot(h, r.state.gates.Expiry())
 	}
 	return r.checkRoot(h, payload)
 }

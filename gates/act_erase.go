@@ -28,8 +28,8 @@ func init() {
 		fold:     foldErase,
 	})
 	define(Act{Kind: catalog.KindChainEraseEnd, By: Leader, Attested: true, subject: field("erasure"), fold: foldEraseEnd})
-	// The statement that every member has carried out some redactions. Release 0.4.0 accepts it unchecked, so the row must
-	// have no fold, and can't be Attested.
+	// The statement that every member has carried out some redactions, or a sweep's root. Earlier releases accept it unchecked,
+	// so the row must have no fold, and can't be Attested.
 	define(Act{Kind: catalog.KindChainVerify, By: Leader})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/internal/network/conns"
 	"github.com/exonode/exonode/node/access"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/checkpoints/sweeproots"
 	"github.com/exonode/exonode/node/checkpoints/tallies"
 	"github.com/exonode/exonode/node/cluster/clocks"
 	"github.com/exonode/exonode/node/cluster/copies"
@@ -22,6 +23,7 @@ import (
 	"github.com/exonode/exonode/node/erasure/resent"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/forward/webhook"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/reads"
 	"github.com/exonode/exonode/node/server"
@@ -199,6 +201,10 @@ func openClusterParts(p eventParts) (clusterParts, error) {
 func openNotary(p eventParts, leads func() bool) (*notary, error) {
 	counter := tallies.NewCounter(func(ctx context.Context) tallies.Index { return p.store.read(ctx) })
 	notary := &notary{process: p.process, store: p.store, acts: p.acts, counter: counter}
+	notary.sweepRoots = &sweeproots.Builder{
+		Ledger:     func(ctx context.Context) sweeproots.Ledger { return p.store.read(nodeapi.WithoutScanLimit(ctx)) },
+		Workspaces: counter.Workspaces,
+	}
 	if err := notary.open(p.net.trans, p.members, leads); err != nil {
 		return nil, err
 	}
@@ -264,6 +270,7 @@ func newLeadership(p backgroundParts) *leadership {
 		forwarder:   p.forwarder,
 		slowDisk:    newSlowDisk(p.planner, p.net.trans),
 		tallies:     p.tallyRecorder,
+		sweepRoots:  p.notary.sweepRoots,
 		refused:     make(chan error, 1),
 	}
 }

@@ -65,7 +65,7 @@ func TestExtractWhileChainChanges(t *testing.T) {
 		}
 		check := func(who string, pause func(), want string) {
 			t.Helper()
-			text := serve(who, "GET", "/v1/extract?workspace=default", "", pause)
+			text := serve(who, "GET", "/v1/extract?workspace=default&complete=false", "", pause)
 			r, err := extract.Verify(strings.NewReader(text), extract.Options{})
 			if err != nil {
 				t.Fatalf("%v\n%s", err, text)
@@ -76,15 +76,16 @@ func TestExtractWhileChainChanges(t *testing.T) {
 				t.Errorf("%s got %s, want %s", who, got, want)
 			}
 		}
-		first, second, third := submit(1), submit(2), submit(3)
+		first, second := submit(1), submit(2)
+		submit(3)
 		check("ann", func() {
 			for _, seq := range []uint64{second, first} {
 				serve("root", "POST", "/exonode.v1.RedactionService/Redact", fmt.Sprintf(`{"sequences":[%d],"reason":"test"}`, seq), nil)
 			}
 		}, "3 2 {2 0 0 0 [] [test]}")
-		fourth := submit(4)
+		submit(4)
 		check("root", func() { <-time.After(5 * time.Minute) }, "4 3 {2 2 0 0 [] [test]}")
-		check("ann", nil, fmt.Sprintf("4 2 {2 0 0 0 [%d %d] [test]}", third, fourth))
+		check("ann", nil, "4 3 {2 2 0 0 [] [test]}")
 
 		text := serve("ann", "GET", "/v1/extract?workspace=default", "", func() {
 			serve("root", "POST", "/exonode.v1.AccessService/Revoke", `{"principal":"ann","role":"reader","scope":"workspace=default"}`, nil)

@@ -89,7 +89,7 @@ var readRoutes = map[string]struct {
 	"GET /v1/entries/{sequence}":               {blames, "/v1/entries/EVENT"},
 	"GET /v1/entries/{sequence}/receipt":       {blames, "/v1/entries/EVENT/receipt"},
 	"GET /v1/entries/{sequence}/verdict":       {blames, "/v1/entries/PENDING/verdict"},
-	"GET /v1/extract":                          {blames, "/v1/extract?workspace=default"},
+	"GET /v1/extract":                          {blames, "/v1/extract?workspace=default&complete=false"},
 	"POST /v1/extract":                         {blames, `{"keep":[EVENT]}`},
 	"GET /v1/histogram":                        {never, "/v1/histogram?to=700&user_events=true"},
 	"GET /v1/names":                            {never, "/v1/names?of=kind"},

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
+	"github.com/exonode/exonode/node/checkpoints/sweeproots"
 	"github.com/exonode/exonode/node/checkpoints/tallies"
 	"github.com/exonode/exonode/node/cluster/clocks"
 	"github.com/exonode/exonode/node/cluster/members"
@@ -40,6 +41,7 @@ type leadership struct {
 	forwarder   *forward.Forwarder
 	slowDisk    *slowDisk
 	tallies     *tallies.Recorder
+	sweepRoots  *sweeproots.Builder
 	leaders     leaderChanges
 	// confirmErasures records the members' confirmations until its context ends.
 	confirmErasures func(context.Context)

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -26,12 +27,14 @@ const (
 // sweepEvery returns the interval between sweeps. A payload outlives its period by at most this much.
 func sweepEvery(p *gates.Policy) time.Duration { return min(p.ShortestRetention()/4, 24*time.Hour) }
 
-// sweeper lets payloads expire. It runs on the leader. A sweep takes three entries: two checkpoints, which advance the
-// time by which deadlines pass, and the chain.expire.
+// sweeper lets payloads expire. It runs on the leader. A sweep takes four entries: two checkpoints, which advance the
+// time by which deadlines pass, the chain.expire, and its root.
 type sweeper struct {
 	*leadership
 	// done covers only payloads that have expired. It is the last sweep, or a later one that would have added nothing.
 	done *chain.Sweep
+	// rooted is the newest Expiry that is known to have its root.
+	rooted *chain.Expiry
 	// due is the time that final checkpoints must reach, or 0. sweeping is set if a sweep follows.
 	due      int64
 	sweeping bool
@@ -56,7 +59,8 @@ func (l *leadership) runSweeps(ctx context.Context) {
 	tick := cmp.Or(l.cfg.Checkpoints.Interval, checkpoints.DefaultInterval)
 	for {
 		pause := tick
-		if err := s.step(ctx); err != nil && ctx.Err() == nil {
+		swept := s.step(ctx)
+		if err := errors.Join(swept, s.recordRoot(ctx)); err != nil && ctx.Err() == nil {
 			// A hold, a request or an amendment may have come first.
 			l.log.Warn("failed to let payloads expire; will retry", "error", err)
 			pause = sweepAgain
@@ -159,9 +163,5 @@ func (s *sweeper) commit(ctx context.Context, sweep *chain.Sweep) error {
 	s.attempts++
 	id := s.journal.ID(fmt.Sprintf("expire/%d/%d", sweep.Clock, s.attempts))
 	n := journal.Note{Kind: catalog.KindChainExpire, ID: id, Time: s.journal.Clock().UnixNano(), Payload: sweep.Encode()}
-	acks, err := journal.Submit(ctx, s.pipeline, []fsm.Proposal{n.Proposal(s.id)})
-	if err != nil {
-		return err
-	}
-	return acks[0].Err
+	return commitOne(ctx, s.pipeline, n.Proposal(s.id))
 }

@@ -41,11 +41,7 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 		return nil
 	}
 	for id, addr := range n.copies.TrustedAddresses(ctx) {
-		// Call the member by its ID: a different node at that address must not decide this.
-		hello, err := n.handler.Greet(ctx, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
-			reply, _, err := n.trans.Call(ctx, transport.ClassJoin, transport.PeerRef{NodeID: id, Addr: addr}, method, payload)
-			return reply, id, err
-		}, addr)
+		hello, err := n.greetByID(ctx, id, addr)
 		if errors.Is(err, transport.ErrRemoved) {
 			return removed
 		}
@@ -72,6 +68,29 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 		}
 	}
 	return nil
+}
+
+// greetByID calls a member by its ID: a different node at that address must not decide this node's fate.
+func (n *network) greetByID(ctx context.Context, id, addr string) (membership.Hello, error) {
+	return n.handler.Greet(ctx, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
+		reply, _, err := n.trans.Call(ctx, transport.ClassJoin, transport.PeerRef{NodeID: id, Addr: addr}, method, payload)
+		return reply, id, err
+	}, addr)
+}
+
+// keysRetired reports whether the cluster has certainly retired this node's keys. The word of one peer isn't enough, since
+// it could then make every node delete its keys.
+func (n *network) keysRetired(ctx context.Context) bool {
+	if _, member := n.members.Server(n.id); !member && n.members.RemovalRecorded(n.id) {
+		return true
+	}
+	refusals := 0
+	for id, addr := range n.copies.TrustedAddresses(ctx) {
+		if _, err := n.greetByID(ctx, id, addr); errors.Is(err, transport.ErrRemoved) || errors.Is(err, transport.ErrRetiredKey) {
+			refusals++
+		}
+	}
+	return refusals > len(n.members.Others())/2
 }
 
 // outlived reports whether a member is in a later epoch without this node. That isn't so if

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/checkpoints/sweeproots"
 	"github.com/exonode/exonode/node/checkpoints/tallies"
 	"github.com/exonode/exonode/node/cluster/members"
 	"github.com/exonode/exonode/node/datadir"
@@ -40,6 +41,7 @@ type notary struct {
 	store       *storage
 	acts        *acts.Acts
 	counter     *tallies.Counter
+	sweepRoots  *sweeproots.Builder
 	checkpoints *checkpoints.Service
 	witness     *signing.Witness // nil if this node is no witness of other logs
 	// rotating allows one rotation of the log's key at a time: each one starts from the key
@@ -62,11 +64,12 @@ func (n *notary) open(trans *transport.Transport, members *members.Set, leads fu
 			}
 			return trans.SetIdentity(next)
 		},
-		Keys:     n.store.dir.Path(datadir.KeysDir),
-		Signed:   n.store.dir.Path(datadir.SignedDir),
-		FS:       n.store.dir.SigningFiles(),
-		MLDSA:    n.cfg.Checkpoints.MLDSA,
-		Interval: n.cfg.Checkpoints.Interval,
+		Keys:              n.store.dir.Path(datadir.KeysDir),
+		Signed:            n.store.dir.Path(datadir.SignedDir),
+		FS:                n.store.dir.SigningFiles(),
+		DeleteEarlierKeys: n.store.dir.DeleteKeysAside,
+		MLDSA:             n.cfg.Checkpoints.MLDSA,
+		Interval:          n.cfg.Checkpoints.Interval,
 		Ledger: checkpoints.Ledger{
 			View:        n.store.view,
 			Tree:        tree,
@@ -79,11 +82,12 @@ func (n *notary) open(trans *transport.Transport, members *members.Set, leads fu
 				// settles those payloads needs a final checkpoint.
 				return reads.RecordsOrHeaders(ctx, n.store.read(segments.AllowErased(ctx)).Stored(), seek.Query{From: from, To: to})
 			},
-			Find:         n.find,
-			Recent:       n.store.recent.since,
-			RecordedFrom: n.recorded,
-			Damaged:      ledger.IsEntryDamage,
-			TallyRoot:    n.counter.Root,
+			Find:           n.find,
+			Recent:         n.store.recent.since,
+			RecordedFrom:   n.recorded,
+			Damaged:        ledger.IsEntryDamage,
+			TallyRoot:      n.counter.Root,
+			CheckSweepRoot: n.sweepRoots.Check,
 		},
 		Cluster: checkpoints.Cluster{
 			Leading: leads,

@@ -66,6 +66,8 @@ type operator struct {
 	leaveCalls atomic.Int32
 	// leaveAwaitsApproval is set if a request to leave waits for approval.
 	leaveAwaitsApproval atomic.Bool
+	// retired is set if the node stops because the cluster has retired its keys.
+	retired atomic.Bool
 }
 
 // apiError converts a membership error for the API.

@@ -55,6 +55,7 @@ func (o *operator) Leave(ctx context.Context, caller nodeapi.Caller) error {
 		o.leaveCalls.Add(-1)
 		return err
 	}
+	o.retired.Store(true)
 	o.endMembership()
 	return nil
 }
@@ -72,9 +73,13 @@ func (o *operator) runExpulsion(ctx context.Context) error {
 			leaderless = 0
 		}
 		if err := o.net.expelled(ctx, leaderless); err != nil && !o.cfg.Platform.Without.Expulsion && o.leaveCalls.Load() == 0 {
+			o.retired.Store(!errors.Is(err, ErrOlderEpoch) && o.net.keysRetired(ctx))
 			if o.leaveAwaitsApproval.Load() {
 				o.endMembership()
 				return nil
+			}
+			if !o.retired.Load() && !errors.Is(err, ErrOlderEpoch) {
+				o.log.Warn("too few members have confirmed that this node's keys are retired, so it keeps them; if they are, delete its directory keys")
 			}
 			return err
 		}

@@ -8,7 +8,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/cluster/rafthost"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // Time limits for parts of a shutdown.
@@ -27,7 +29,8 @@ const (
 //     flight can only end through it.
 //  5. Raft stops once it has applied its log. Then the API, the connections to peers and gossip
 //     stop: they may use raft until the end.
-//  6. The stores close. Nothing writes to them any more.
+//  6. A node that is no longer a member deletes its signing keys.
+//  7. The stores close. Nothing writes to them any more.
 //
 // Every step runs, even if others fail.
 func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopBackground func(), group *errgroup.Group) error {
@@ -64,6 +67,9 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	}
 	stopBackground()
 	errs = append(errs, group.Wait())
+	if n.operator.retired.Load() {
+		errs = append(errs, checkpoints.DeleteKeys(n.store.dir.Path(datadir.KeysDir), n.store.dir.SigningFiles()))
+	}
 	errs = append(errs, n.close())
 	err := errors.Join(errs...)
 	if err == nil {

@@ -42,7 +42,7 @@ func openTallies(p eventParts, counter *tallies.Counter) (*tallies.Recorder, *ta
 			p.log.Debug("failed to request a tally", "member", leader, "error", err)
 		}
 	}
-	return recorder, &tallies.Prover{Chain: p.reader, Counter: counter, Now: p.clocks.Time, Ask: ask}
+	return recorder, &tallies.Prover{Chain: p.reader, Counter: counter, Now: p.clocks.Time, Ask: ask, Eager: p.cfg.EagerTallies}
 }
 
 // prepareTallies counts the entries that the node had at its start.
@@ -61,6 +61,11 @@ func commitTally(ctx context.Context, pipe *pipeline.Pipeline, nodeID, kind, id,
 	if kind == tally.Kind {
 		proposal.Source = tally.Source
 	}
+	return commitOne(ctx, pipe, proposal)
+}
+
+// commitOne commits an act of this node without the outbox, and waits for its result.
+func commitOne(ctx context.Context, pipe *pipeline.Pipeline, proposal fsm.Proposal) error {
 	acks, err := journal.Submit(ctx, pipe, []fsm.Proposal{proposal})
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/exonode/exonode/chain/sweeproot"
 	"github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/node/checkpoints/tallies"
 )
@@ -40,3 +41,14 @@ func (n *Node) TallyNow(ctx context.Context) error {
 
 // CosigningProblem says why the node doesn't cosign, or returns "".
 func (n *Node) CosigningProblem() string { return n.notary.checkpoints.Status().Problem }
+
+// NewestSweepRoot returns what the root of the newest sweep says.
+func (n *Node) NewestSweepRoot(ctx context.Context) (sweeproot.Statement, error) {
+	newest, err := n.notary.sweepRoots.Newest(ctx, n.View())
+	return newest.Statement, err
+}
+
+// RecordSweepRoot records a further root on the leader.
+func (n *Node) RecordSweepRoot(ctx context.Context, s sweeproot.Statement) error {
+	return commitSweepRoot(ctx, n.pipeline, n.id, "again", s)
+}

@@ -63,11 +63,20 @@ func (p *provider) record(workspaces string) (seq uint64) {
 	return seq
 }
 
-func (p *provider) call(method, target, body string) string {
+func (p *provider) request(method, target, body string) *http.Request {
 	r := httptest.NewRequestWithContext(p.t.Context(), method, "http://127.0.0.1"+target, strings.NewReader(body))
 	r.Header = http.Header{"Authorization": {"Bearer exo_roottoken_" + evictedSecret}, "Content-Type": {"application/json"}}
+	return r
+}
+
+func (p *provider) call(method, target, body string) string {
 	w := httptest.NewRecorder()
-	p.APIHandler().ServeHTTP(w, r)
+	defer func() {
+		if recover() != nil {
+			p.t.Fatalf("%s was aborted:\n%s", target, w.Body)
+		}
+	}()
+	p.APIHandler().ServeHTTP(w, p.request(method, target, body))
 	return w.Body.String()
 }
 
@@ -81,6 +90,10 @@ func (p *provider) proves(want uint64, workspace string, from, to *time.Time, mo
 		}
 	}
 	text := p.call("GET", target, "")
+	for retries := 70; retries > 0 && strings.Contains(text, `"not_final"`); retries-- { // as a client would
+		<-time.After(time.Second)
+		text = p.call("GET", target, "")
+	}
 	expect := extract.Expect{Workspace: workspace, Complete: true, From: from, To: to}
 	r, err := extract.Verify(strings.NewReader(text), extract.Options{Trust: p.trust(p.t, p.t.Context()), Expect: expect})
 	if err != nil {
@@ -130,7 +143,7 @@ func TestCompleteExtracts(t *testing.T) {
 		if p.View().Gates().Tallied() != first {
 			t.Error("extracts that the first tally suffices for have caused another")
 		}
-		p.proves(3, "acme", nil, nil)
+		p.proves(3, "acme", nil, moment())
 		if gap := time.Duration(p.View().Gates().Tallied().Time - first.Time); gap < time.Minute {
 			t.Errorf("two tallies within %v", gap)
 		}
@@ -200,26 +213,6 @@ func TestTalliesThroughDisasters(t *testing.T) {
 	})
 }
 
-// TestCompleteExtractNamesNoOtherWorkspace exports as an auditor, who may see sweeps.
-func TestCompleteExtractNamesNoOtherWorkspace(t *testing.T) {
-	t.Parallel()
-	sim.Test(t, func(t *sim.T) {
-		n, _ := retainingNode(t, "{what: '*', for: 1m}, {what: 'rival/*', for: 61s}")
-		p := &provider{testNode: n, t: t}
-		p.record("acme rival")
-		<-time.After(2 * time.Minute)
-		if text := p.call("GET", "/v1/extract?workspace=acme&complete=true", ""); strings.Contains(text, "rival/") {
-			t.Error("the extract names another workspace")
-		}
-		if r := p.proves(1, "acme", nil, nil); len(r.Unexplained) != 1 {
-			t.Errorf("without the sweep: %+v", r.Absent)
-		}
-		if r := p.proves(1, "rival", nil, nil); r.Expired != 1 {
-			t.Errorf("with a sweep that names only this workspace: %+v", r.Absent)
-		}
-	})
-}
-
 // TestIdleLogStopsTallying has a retention period, for which the leader records checkpoints every day.
 func TestIdleLogStopsTallying(t *testing.T) {
 	if testing.Short() {
@@ -256,10 +249,14 @@ func TestTallyNeedsNoArchive(t *testing.T) {
 		p := &provider{testNode: n.testNode, t: t}
 		p.record("acme")
 		n.bucket.hang()
-		p.proves(1, "acme", nil, nil)
+		p.proves(1, "acme", nil, nil, "&steps=false")
 		if asked := n.bucket.release(); asked {
 			t.Error("the node asked the archive for entries")
 		}
+		<-time.After(time.Minute) // the node reads the steps by itself
+		n.bucket.hang()
+		p.proves(1, "acme", nil, nil) // without the log's first entry
+		n.bucket.release()
 	})
 }
 

@@ -7,6 +7,7 @@ import contextlib
 import copy
 import hashlib
 import re
+import time
 from typing import Any, NamedTuple, Optional, Union
 
 from primitives import (Bad, base64_bytes, derive_key, ed25519_verify, encoded, json_object, need, need_secret, some,
@@ -196,7 +197,7 @@ class Step:
         need(len(written.encode()) <= 262144, "a step has more than 262,144 bytes")
         need(not re.search("[\x00-\x09\x0b-\x1f]", written), "a step contains control characters")
         match = some(re.fullmatch(STEP, written), "a step is malformed")
-        self.text = match[1]
+        self.written, self.text = written, match[1]
         self.after, self.size, self.time = int(match[2]), int(match[3]), int(match[4])
         need(self.after < self.size < 2**63 and self.time < 2**63, "a step has wrong numbers")
         self.log = self.key(match[5])
@@ -227,6 +228,10 @@ class Step:
             need(ed25519_verify(key.public, self.text.encode(), signature),
                  "a change of keys is not proven: the signature of %s is invalid", key.name)
         return bool(own)
+
+
+class SignedByRetired(Bad):
+    """Retired keys have signed something that is later than their step."""
 
 
 class Retired(NamedTuple):
@@ -378,13 +383,21 @@ class Policy:
         That is this one, unless only retired keys have signed. Those are returned too."""
         if not self.lacks(note, self.quorum):
             return self, None
+        exceeded = None
         for retired in reversed(self.retired):
-            if retired.log()[0].name != note.origin or note.size > retired.size or newest > retired.time:
+            if retired.log()[0].name != note.origin:
                 continue
             before = self.replaced(retired.log(), retired.voters(), retired.threshold)
             with contextlib.suppress(Bad):  # an invalid signature rules out only these keys
-                if not before.lacks(note, self.quorum):
+                if before.lacks(note, self.quorum):
+                    continue
+                if note.size <= retired.size and newest <= retired.time:
                     return before, retired
+                exceeded = exceeded or retired
+        if exceeded:
+            until = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(exceeded.time // 10**9))
+            raise SignedByRetired("retired keys have signed it, but they were enough only until %s, and for the first %d entries; "
+                                  "it may be forged, so keep your trust file" % (until, exceeded.size))
         return self, None
 
     def follow(self, step: Step) -> Policy:

@@ -1,19 +1,22 @@
 #!/usr/bin/env python3
 """Verifies an export or an extract of an Exonode chain, its checkpoints and its receipts.
 
+    verify.py EXTRACT --trust TRUST                     verify that a workspace's log is genuine, and that nothing is missing
+    verify.py EXTRACT --trust TRUST --expect-...        also verify that it has what you asked for; see --help
+    verify.py EXTRACT --trust TRUST --follow NEW        also update the trust file to the keys that the extract's steps prove
+    verify.py --trust TRUST --forget                    forget the earlier checks of extracts, to accept a new log
     verify.py EXPORT                                    verify a whole chain (binary or JSON lines)
     verify.py EXPORT --checkpoint NOTE --trust TRUST    also verify that a signed checkpoint matches the chain
     verify.py --receipt RECEIPT --trust TRUST           verify that an entry is in a log, without the log
-    verify.py EXTRACT --trust TRUST [--previous OLD]    verify chosen entries, and compare them with an earlier extract
-    verify.py EXTRACT --trust TRUST --expect-...        also verify that it has what you asked for; see --help
-    verify.py EXTRACT --trust TRUST --follow NEW        also update the trust file to the keys that the extract's steps prove
 
 This program follows docs/FORMAT.md section by section. It shares no code with
 Exonode. It needs Python 3.9 and two files in the same directory: signatures.py verifies the signatures of checkpoints
 and events, and primitives.py contains BLAKE3, Ed25519 and CBOR.
 
 Exit status: 0 if everything is valid, 1 if verification failed (the message names the entry), 2 if the command line is
-invalid or a file can't be read.
+invalid or a file can't be read, 5 if the check of an extract is inconclusive.
+
+A successful check of an extract remembers keys and hashes, in exonode/verified in your configuration directory.
 
 It does not check:
   - that verdicts follow from the policy. Use `exonode verify`, since section 9 has no rules of evaluation;
@@ -23,6 +26,7 @@ It does not check:
     keys, whether policy requires a signature, whether recorded checkpoints name all voters, proofs of possession, the
     rest of a recovery, the genesis document, and the payloads of requests, denials and configurations;
   - that a sweep spares the arguments of calls that have a permit and no outcome yet;
+  - that the root of a sweep follows from the sweeps before it;
   - that the catalog contains an event's kind, and that the payload matches its schema;
   - that the policy file belongs to this cluster. You must trust the file;
   - that subjects and actors are erasable if and only if the policy says so;
@@ -35,6 +39,7 @@ from __future__ import annotations
 
 import argparse
 import base64
+import bisect
 import calendar
 import codecs
 import contextlib
@@ -46,14 +51,15 @@ import json
 import os
 import re
 import sys
+import tempfile
 import time
 import zlib
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any, BinaryIO, Callable, NamedTuple, Optional
 
 from primitives import (AsWritten, Bad, Table, base64_bytes, blob, cbor, derive_key, encoded, is_map, json_object, need,
                         no_constant, several, some, text, uint, utf8)
-from signatures import CLUSTER, Clients, Fields, Note, Policy, Step, Voters, event_digest, event_of
+from signatures import CLUSTER, Clients, Fields, Note, Policy, SignedByRetired, Step, Voters, event_digest, event_of
 
 
 # --- Sections 2 and 3: headers and envelopes. The tables have three items per key: the field's name, A if it is
@@ -468,6 +474,12 @@ def tally_leaf(salt: bytes, count: int, workspace: str) -> bytes:
     return tally_hash(4, salt, count.to_bytes(8, "big"), workspace.encode())
 
 
+def climb(leaf: bytes, path: list[bytes]) -> bytes:
+    for sibling in path:
+        leaf = tally_hash(5, *sorted([leaf, sibling]))
+    return leaf
+
+
 def tally_root(begin: bytes, subject: str, counts: dict[str, int]) -> bytes:
     key = tally_hash(2, begin)
     names = {*counts, *subject.split(" ")} - {""}
@@ -818,6 +830,8 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
             print(retired_warning(timestamp(retired.time)))
         signers.judge(note)
     except Bad as bad:
+        if isinstance(bad, SignedByRetired):
+            raise
         advice = "if the keys have changed since your trust file, update it from an extract, with --follow"
         raise Bad("%s; %s" % (bad, mismatch(policy, note.origin) or advice))
     with entry(index):
@@ -850,7 +864,7 @@ BYTES = '"([A-Za-z0-9+/]+=*)"'
 TIME_FILTERS = {"time_from", "time_to", "event_time_from", "event_time_to"}
 EXTRACT_START = '{"format":"exonode-extract/'
 EXTRACT_COUNT = r'\{"count":(?:0|[1-9][0-9]{0,19}),"salt":"[0-9a-f]{64}"(?:,"path":"[A-Za-z0-9+/=]+")?\}'
-EXTRACT_FIRST = (r'\{"format":"exonode-extract/(?:1\+names|[12](?:\+steps)?)","chain":"([0-9a-f]{32})","selection":'
+EXTRACT_FIRST = (r'\{"format":"exonode-extract/(?:1\+names|[12](?:\+steps)?|3)","chain":"([0-9a-f]{32})","selection":'
                  r'(\{"from":%s,"to":%s(?:,"filter":(\{%s:%s(?:,%s:%s)*\}))?(?:,"partial":true)?\})'
                  r'(?:,"complete":(\{(?:"start":%s,)?"end":%s\}))?\}' % (NUMBER, NUMBER, *[TEXT] * 4, EXTRACT_COUNT, EXTRACT_COUNT))
 EXTRACT_ENTRY = (r'\{"sequence":%s(?:,"gap":%s)?,"header":%s(?:,"envelope":%s)?(?:,"beside":%s)?'
@@ -859,6 +873,7 @@ EXTRACT_GENESIS = r'\{"genesis":%s(?:,"proof":%s)?\}' % (BYTES, BYTES)
 EXTRACT_BREAK = (r'\{"break":(\{"from":%s,"epoch":%s,"kind":"(?:restore|recovery|takeover)"'
                  r'(?:,"time":"[0-9TZ:.-]+")?(?:,"kept_to":"[0-9TZ:.-]+")?\})\}' % (NUMBER, NUMBER))
 EXTRACT_STEP = r'\{"step":(%s)\}' % TEXT
+EXTRACT_SHARE = r'\{"expiry":(%s),"salt":"([0-9a-f]{64})"(?:,"path":%s)?\}' % (TEXT, BYTES)
 EXTRACT_LAST = (r'\{"size":%s(?:,"gap":%s)?,"checkpoint":(%s)'
                 r'(?:,"previous":\{"size":%s,"root":"([0-9a-f]{64})"(?:,"proof":%s)?\})?\}' % (NUMBER, BYTES, TEXT, NUMBER, BYTES))
 
@@ -932,7 +947,7 @@ def bounded_lines(pieces: Iterator[bytes]) -> Iterator[bytes]:
     for piece in pieces:
         for part in io.BytesIO(piece):
             line += part
-            limit = 64 if line.startswith(b'{"sequence":') else 2
+            limit = 64 if line.startswith((b'{"sequence":', b'{"expiry":')) else 2
             need(len(line) <= limit << 20, "a line has more than %d MiB", limit)
             if part.endswith(b"\n"):
                 yield bytes(line)
@@ -1192,17 +1207,26 @@ def breaks_text(breaks: list[Fields]) -> str:
     return "the log was %s, so events may have been lost" % what
 
 
-class Extract:
-    """An extract that has passed steps 1 to 14, and A1 to A4."""
+def root_of_subtrees(subtrees: list[tuple[int, bytes]]) -> bytes:
+    roots = [root for _, root in subtrees] or [tree_root([])]
+    while len(roots) > 1:
+        roots[-2:] = [node_hash(*roots[-2:])]
+    return roots[0]
 
-    def __init__(self, lines: list[str]) -> None:
+
+class Extract:
+    """An extract that has passed steps 1 to 14, and A1 to A5."""
+
+    def __init__(self, lines: list[str], marked: Collection[int] = ()) -> None:
+        """marked has the sizes at which to keep the tree's root."""
         need(not lines[-1].startswith('{"error":'), "the export failed: %s", lines[-1])
         version = lines[0].removeprefix(EXTRACT_START).partition('"')[0]
-        need(version in ("1", "1+names", "1+steps", "2", "2+steps"), "this script is too old for the extract's format; upgrade it")
-        tallied = version.startswith("2")
-        self.with_steps = version.endswith("+steps")
+        need(version in ("1", "1+names", "1+steps", "2", "2+steps", "3"), "this script is too old for the extract's format; upgrade it")
+        self.proves_expiry = version == "3"
+        self.with_steps = self.proves_expiry or version.endswith("+steps")
         self.chain, selection, _, _, filters, complete = self.members(EXTRACT_FIRST, lines[0], "the first line")
-        need(tallied == bool(complete), "its first line does not fit its format")
+        tallied = bool(complete)
+        need(self.proves_expiry or tallied == version.startswith("2"), "its first line does not fit its format")
         self.complete: Fields = json.loads(complete or "{}")
         self.tallies: list[tuple[Tally, int]] = []  # with their epochs
         self.selection: Fields = json.loads(selection)
@@ -1230,10 +1254,13 @@ class Extract:
         self.newest = 0  # the latest time of any entry
         self.losses: list[tuple[int, range]] = []
         self.sweeps: list[tuple[int, Fields]] = []
+        self.sweep_roots: dict[bytes, int] = {}  # the sweep of each root
+        self.marked = set(marked)
+        self.roots_at: dict[int, bytes] = {}  # by those sizes, if the extract has the entry before
+        self.up_to_newest: list[tuple[int, bytes]] = []  # the subtrees up to the last entry without `explains`
         need(lines[-1].startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
         body = lines[1:-1]
-        step_bytes = sum(len(line.encode()) for line in body if line.startswith('{"step":'))
-        need(step_bytes <= 64 << 20, "the extract's steps have more than 67,108,864 bytes")
+        shares = self.take_last(body, "expiry", EXTRACT_SHARE, 10000) if self.proves_expiry else []
         self.steps = [Step(json.loads(text)) for text, in self.take_last(body, "step", EXTRACT_STEP, 10000)]
         self.history.claims = [json.loads(claim) for claim, _, _ in self.take_last(body, "break", EXTRACT_BREAK, 10000)]
         geneses = self.take_last(body, "genesis", EXTRACT_GENESIS, 1)
@@ -1241,6 +1268,7 @@ class Extract:
             sequence, *members = self.members(EXTRACT_ENTRY, line, "an entry's line")
             with entry(int(sequence)):
                 self.add(int(sequence), *members)
+        self.shares = [self.proven_share(*members) for members in shares]
         self.end(*self.members(EXTRACT_LAST, lines[-1], "the last line"))
         for header, proof in geneses:
             self.add_genesis(base64_bytes(header), hashes(proof))
@@ -1249,11 +1277,21 @@ class Extract:
 
     def take_last(self, body: list[str], name: str, pattern: str, limit: int) -> list[tuple[Any, ...]]:
         """Removes the lines of one sort from the end of an appendix, and returns their members."""
-        taken = []
+        taken, size = [], 0
         while self.with_steps and body and body[-1].startswith('{"%s":' % name):
+            size += len(body[-1].encode())
+            need(size <= 64 << 20, "the extract's lines of the sort %s have more than 67,108,864 bytes", name)
             taken.append(self.members(pattern, body.pop(), "a line of the appendix"))
         need(len(taken) <= limit, "it has too many lines of the sort %s; the limit is %d", name, limit)
         return taken[::-1]
+
+    def proven_share(self, quoted_share: str, salt: str, path: Optional[str]) -> Fields:  # A5
+        share = json.loads(quoted_share).encode()
+        siblings = hashes(path)
+        leaf = tally_hash(8, bytes.fromhex(salt), hashlib.sha256(share).digest(), self.filter.get("workspace", "").encode())
+        root = climb(leaf, siblings)
+        need(root in self.sweep_roots and len(siblings) <= 64, "no entry confirms one of its proofs of expiry")
+        return read_sweep(self.sweep_roots[root], share)
 
     def add_genesis(self, data: bytes, proof: list[bytes]) -> None:  # A1
         header = decode_header(data)
@@ -1303,6 +1341,10 @@ class Extract:
             self.sweeps.append((sequence, read_sweep(sequence, envelope["payload"])))
         elif kind == "chain.tally" and self.complete:
             self.tallies.append((read_tally(header), header["epoch"]))
+        elif kind == "chain.verify" and header["source"] == "exonode:expiry" and self.proves_expiry:
+            said = re.fullmatch("(0|[1-9][0-9]*) %d ([0-9a-f]{64})" % header["epoch"], header["subject"] or "")
+            if said and int(said[1]) < sequence:  # any other root is void
+                self.sweep_roots[bytes.fromhex(said[2])] = int(said[1])
         else:
             need(not explains, "it is marked as an explanation, but is no redaction, sweep or loss")  # 8
         if not envelope or kind == "governance.escalate" and not beside:
@@ -1326,6 +1368,10 @@ class Extract:
         self.newest = max(self.newest, header["time"])
         self.push(1, leaf_hash(data))
         self.head = header_hash(data)
+        if self.size in self.marked:
+            self.roots_at[self.size] = root_of_subtrees(self.subtrees)
+        if not explains:
+            self.up_to_newest = self.subtrees[:]
 
     def end(self, size: str, gap: Optional[str], note: str, old: Optional[str], old_root: str, proof: Optional[str]) -> None:
         self.note = Note(json.loads(note).encode())  # 10
@@ -1333,10 +1379,7 @@ class Extract:
         need(self.note.size == int(size), "its size does not match its checkpoint")
         need(first <= stop <= int(size), "its range is not within its checkpoint")
         self.skip(int(size), gap)  # 11
-        roots = [root for _, root in self.subtrees] or [tree_root([])]
-        while len(roots) > 1:
-            roots[-2:] = [node_hash(*roots[-2:])]
-        need(roots[0] == self.note.root, "the entries and their proof do not lead to the checkpoint's root")
+        need(root_of_subtrees(self.subtrees) == self.note.root, "the entries and their proof do not lead to the checkpoint's root")
         self.previous = (int(old), bytes.fromhex(old_root)) if old else None
         if self.previous:  # 12
             old_size, root = self.previous
@@ -1356,7 +1399,15 @@ class Extract:
             return "redacted"
         if any(at < loss and covers(sweep, sequence, gone) for at, sweep in reversed(self.sweeps)):
             return "expired"
-        return "lost" if loss < self.size else "unexplained"
+        if loss < self.size:
+            return "lost"
+        return "expired" if self.share_covers(sequence, gone) else "unexplained"
+
+    def share_covers(self, sequence: int, gone: Absent) -> bool:
+        if not self.shares or any(workspace != self.filter.get("workspace") for workspace, _, _ in gone.names):
+            return False
+        hidden = gone._replace(names=[(workspace, tally_hash(9, source.encode()).hex(), kind) for workspace, source, kind in gone.names])
+        return any(covers(share, sequence, hidden) for share in self.shares)
 
 
 class Expect(NamedTuple):
@@ -1424,11 +1475,15 @@ def check_content(extract: Extract, expect: Expect, signed: int, chosen: set[int
         members["last_erasure"] = timestamp(max(extract.erased_at[target] for target in erased))
     if unstated:
         members["no_content"] = no_content(unstated, signed)
-    given = [extract.reasons[target] for target in erased]
-    reasons = list(dict.fromkeys(reason for reason in given if reason and isinstance(reason, str)))
-    if reasons:
-        members["erasure_reasons"] = reasons[:10]
+    if reasons := reasons_of(extract, erased):
+        members["erasure_reasons"] = reasons
     return members
+
+
+def reasons_of(extract: Extract, erased: list[int]) -> list[str]:
+    """Returns the first ten distinct reasons for the erasure of some entries."""
+    given = [extract.reasons[target] for target in erased]
+    return list(dict.fromkeys(reason for reason in given if reason and isinstance(reason, str)))[:10]
 
 
 def unbroken_span(extract: Extract) -> Optional[Fields]:
@@ -1443,9 +1498,7 @@ def unbroken_span(extract: Extract) -> Optional[Fields]:
 def confirming_tally(extract: Extract, size: int, count: Fields) -> Tally:
     path = hashes(count.get("path"))
     need(len(path) <= 64 and count["count"] < 2**63, "a count is malformed")
-    root = tally_leaf(bytes.fromhex(count["salt"]), count["count"], extract.filter["workspace"])
-    for sibling in path:
-        root = tally_hash(5, *sorted([root, sibling]))
+    root = climb(tally_leaf(bytes.fromhex(count["salt"]), count["count"], extract.filter["workspace"]), path)
     found = (tally for tally, _ in extract.tallies if (tally.size, tally.root) == (size, root))
     return some(next(found, None), "no tally confirms its count of the workspace before entry %d", size)
 
@@ -1499,43 +1552,74 @@ def check_expected(result: Fields, expect: Expect) -> None:
     if not (expect.complete or expect.start or expect.end):
         return
     span: Fields = some(result["proven"], UNMET + "it has no proof that it is complete")
-    need(span.get("workspace", "") == expect.workspace,
+    need(span.get("workspace", "") == expect.workspace or not (expect.complete or expect.workspace),
          UNMET + "it is complete only for the workspace %r; if that is yours, pass --expect-workspace", workspace)
     need(span.get("from", "") <= expect.start < span["to"] and expect.end <= span["to"],
          UNMET + "it is proven complete only %s", span_text(span))
 
 
-def take_steps(extract: Extract, policy: Policy) -> tuple[Policy, list[Step]]:
-    """Returns the trust file after an extract's steps, and the steps that led there."""
+def take_steps(steps: list[Step], policy: Policy) -> tuple[Policy, list[Step]]:
+    """Returns the trust file after some steps, and the steps that led there."""
     taken = []
-    for step in extract.steps:
-        followed = policy.follow(step)
+    for step in steps:
+        try:
+            followed = policy.follow(step)
+        except Bad as bad:
+            raise Bad("%s; %s" % (bad, may_be_forged(policy)))
         if followed is not policy:
             taken.append(step)
         policy = followed
     return policy, taken
 
 
-def check_signatures(extract: Extract, old: Optional[Extract], policy: Policy) -> tuple[Policy, list[int], Fields]:
-    """Returns the followed trust file, the times of the trusted cosignatures, and the result's members about keys."""
-    followed, taken = take_steps(extract, policy)
+def may_be_forged(policy: Policy) -> str:
+    """Returns the advice for an extract that a trust file's keys don't lead to. With another file, a forgery would pass."""
+    return "it may be forged%s, so keep your trust file, and tell the provider" % (" with retired keys" if policy.retired else "")
+
+
+class Keys(NamedTuple):
+    """Who has signed an extract."""
+    followed: Policy
+    recalled: Optional[list[Step]]  # the steps of earlier checks; None if the trust file's keys have not signed them
+    taken: list[Step]  # the extract's further steps
+    cosigned: list[int]  # the times of the trusted cosignatures
+    members: Fields  # of the result
+
+
+def recall_steps(marks: list[Fields], policy: Policy) -> tuple[Policy, Optional[list[Step]]]:  # M1
+    followed, recalled = policy, []
+    for step in sorted((Step(text) for mark in marks for text in mark.get("steps", ())), key=lambda step: step.size):
+        try:
+            followed, taken = take_steps([step] if step.after <= followed.size else [], followed)
+        except Bad:
+            return policy, None
+        recalled += taken
+    return followed, recalled
+
+
+def check_signatures(extract: Extract, old: Optional[Extract], policy: Policy, marks: list[Fields]) -> Keys:
+    """marks are those of the extract's log."""
+    remembered, recalled = recall_steps(marks, policy)
+    followed, taken = take_steps(extract.steps, remembered)
     try:
         signers, retired = followed.at_time_of(extract.note, extract.newest)
         cosigned = signers.judge(extract.note)
+    except SignedByRetired:
+        raise
     except Bad as bad:
         if mismatch(policy, extract.note.origin):
             raise Bad("%s (%s)" % (describe_other_log(extract, policy), bad))
         raise Bad("%s; %s" % (bad, advice_on_trust(extract, followed)))
-    before = [step.text for step in take_steps(old, policy)[1]] if old else []
-    need([step.text for step in taken[:len(before)]] == before,  # 22
-         "the extract lacks a change of keys that the previous one proves; either it was exported without --steps, "
+    before = [step.text for step in take_steps(old.steps, policy)[1]] if old else []
+    need([step.text for step in [*(recalled or ()), *taken][:len(before)]] == before,  # 22
+         "the extract lacks a change of keys that the previous one proves; either it was exported without steps, "
          "or it was made with retired keys, so don't update your trust file from it")
     members: Fields = {}
     if changes := followed.retired[len(policy.retired):]:
         members.update(key_changes=len(changes), keys_changed=timestamp(changes[-1].time))
     if retired:
         members["keys_retired"] = timestamp(retired.time)
-    return followed, cosigned, members
+    return Keys(followed, recalled, taken, cosigned, members)
 
 
 def advice_on_trust(extract: Extract, policy: Policy) -> str:
@@ -1543,14 +1627,12 @@ def advice_on_trust(extract: Extract, policy: Policy) -> str:
     with contextlib.suppress(Bad):
         if CLUSTER in policy.named and not policy.lacks(extract.note, CLUSTER):
             return "your outside witnesses have not cosigned it, so ask for an extract from `exonode export --wait witnessed`"
-    advice = ("if the cluster's keys or nodes have changed, ask for an extract from `exonode export --steps`, "
-              "or use the trust file from the time of this one")
+    advice = "it has no steps, so if the cluster's keys have changed, ask for a new extract; " + may_be_forged(policy)
     if extract.with_steps:
-        advice = ("no steps lead from your trust file to its keys; if they have changed under release 0.4.0, "
-                  "get the trust file from the time of this extract")
+        advice = "no steps lead to its keys; " + may_be_forged(policy)
     if extract.note.origin.startswith("exonode/"):
         return advice
-    return advice + "; otherwise, this may be another ledger with the same name"
+    return advice + "; it may also be of another ledger with the same name"
 
 
 def describe_other_log(extract: Extract, policy: Policy) -> str:
@@ -1558,8 +1640,8 @@ def describe_other_log(extract: Extract, policy: Policy) -> str:
     if trusted is None:
         return ("the trust file is for another ledger, and %s; if the provider has replaced its ledger, events may have been lost or "
                 "changed, so ask what happened before you accept new keys" % extract.history.start_text())
-    return ("the trust file is from another epoch, and going by the unverified extract, %s; ask the provider what happened, "
-            "and for the trust file from the time of this extract" % extract.history.change_text(trusted))
+    return ("the trust file is from another epoch, and going by the unverified extract, %s; a restore looks like a forgery, "
+            "so keep your trust file, and ask the provider what happened before you accept new keys" % extract.history.change_text(trusted))
 
 
 def breaks_of(new: Extract, old: Optional[Extract], signed: int) -> list[Fields]:
@@ -1594,18 +1676,22 @@ def sort_findings(result: Fields, new: Extract, old: Extract, expect: Expect, si
         result["restored"] = result["new"]["restored"] = True
 
 
-def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[str],
-                   expect: Expect = Expect(), allow_later_start: bool = False) -> tuple[Fields, Optional[Policy]]:
-    """Returns what the extract proves, and the trust file after its steps."""
-    new = Extract(lines)
+def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[str], expect: Expect = Expect(),
+                   allow_later_start: bool = False, allow_incomplete: bool = False,
+                   memory: Collection[Fields] = ()) -> tuple[Fields, Optional[Policy]]:
+    """Returns what the extract proves, and the trust file after its steps. memory has the marks of earlier checks.
+
+    A valid extract may still lack something, so look at the member `inconclusive` too."""
+    new = Extract(lines, [mark["log"]["next"] for mark in memory if "log" in mark])
     old = None if previous is None else read_previous(previous)
-    followed, cosigned, keys = check_signatures(new, old, policy) if policy else (None, [], {})  # 15
+    marks = [mark for mark in memory if mark["origin"] == new.note.origin]
+    keys = check_signatures(new, old, policy, marks) if policy else None  # 15
     selected, fates = new.selected, list(new.fates.values())
     unbroken = (selected and selected[-1] - selected[0] + 1 == len(selected) and "partial" not in new.selection
                 and new.filter.keys() <= {"time_from", "time_to"})
     result = {
         "chain": new.chain, "selection": new.selection, "origin": new.note.origin, "size": new.size, "root": new.note.root.hex(),
-        "trusted": policy is not None, **keys, "entries": len(new.entries), "explanations": len(new.explanations),
+        "trusted": policy is not None, **(keys.members if keys else {}), "entries": len(new.entries), "explanations": len(new.explanations),
         "unbroken": {"first": selected[0], "last": selected[-1]} if unbroken else None,
         "proven": unbroken_span(new) if unbroken else None,
         **{fate: fates.count(fate) for fate in ("redacted", "expired", "lost")}, "withheld": new.withheld,
@@ -1616,7 +1702,7 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
         result.update(proven=tallied_span(new), tallied=True)
     if new.complete and new.entries and False in new.views:
         result["no_views"] = True
-    signed = signed_at(new, cosigned)
+    signed = signed_at(new, keys.cosigned if keys else [])
     if old:
         new.history.merge(old.history)
         new.history.check_claims()
@@ -1629,8 +1715,200 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
         sort_findings(result, new, old, expect, signed)
     if expect.intact:
         check_intact(result)
-    return result, followed
+    doubts: dict[str, str] = {}
+    if keys:
+        compare_marks(new, result, marks)
+        doubts.update(doubts_about_keys(new, result, keys, memory))
+        doubts.update(doubts_about_extent(result, memory, expect, allow_later_start, allow_incomplete))
+    may_withhold = not new.complete and (allow_incomplete or not keys)  # anyone can make a file look like a report's
+    if not (may_withhold and new.withheld and False in new.views):
+        doubts.update(doubts_about_content(new, expect))
+    if doubts:
+        result["inconclusive"] = list(doubts)
+        result["summary"] = ["%s%s." % ("Also, " if i else "Inconclusive: ", text) for i, text in enumerate(doubts.values())]
+    else:
+        result["summary"] = list(summary(new, result, expect, marks))
+    if keys and not doubts and (mark := new_mark(new, result, keys, marks)):
+        result["mark"] = mark
+    return result, keys.followed if keys else None
 
+
+# --- Section 15: earlier checks, doubts, and the verdict.
+
+def logs_of(marks: Collection[Fields], workspace: Optional[str] = None) -> list[Fields]:
+    """Returns the marked logs of a workspace, or of all. The last one reaches furthest."""
+    logs = [mark["log"] for mark in marks if "log" in mark and workspace in (None, mark["log"]["workspace"])]
+    return sorted(logs, key=lambda log: (log["to"], log["erasure"], log["expired"]))
+
+
+def compare_marks(extract: Extract, result: Fields, marks: list[Fields]) -> None:
+    contradicts = "the extract contradicts one that you have checked before, so keep both as evidence: "
+    for mark in marks:
+        need(mark["size"] != result["size"] or mark["root"] == result["root"],  # M2
+             contradicts + "the first %d entries of the log have changed", mark["size"])
+    events = list(extract.entries)
+    for log in logs_of(marks):
+        problem = contradicts + "the log up to %s has " % minute_of(log["to"])
+        root = extract.roots_at.get(log["next"])
+        need(root is None or root.hex() == log["root"], problem + "changed")  # M3
+        if "tallied" not in result or result["proven"]["workspace"] != log["workspace"]:
+            continue
+        reaches = log["next"] <= extract.selection["to"] or result["proven"]["to"] >= log["to"]
+        need(root or not (extract.selection["from"] < log["next"] and reaches), problem + "lost an event")  # M4
+        later = bisect.bisect_left(events, log["next"])
+        if later < len(events) and (log["next"] or "from" not in log):
+            need(timestamp(extract.entries[events[later]][0]) >= log["to"], problem + "gained an event")  # M5
+
+
+def doubts_about_keys(extract: Extract, result: Fields, keys: Keys, memory: Collection[Fields]) -> Iterator[tuple[str, str]]:
+    limit = time.time_ns() + 300 * 10**9
+    ends_ahead = "tallied" in result and result["proven"]["to"] > timestamp(limit)
+    if ends_ahead or any(step.size > extract.size or step.time > limit for step in keys.taken):
+        yield "future", ("its end or a change of its keys lies in the future, or beyond the log. If this computer's clock is right, "
+                         "the file may be forged: keep your trust file, and ask for a new extract")
+    sizes = [mark["size"] for mark in memory if mark["origin"] == result["origin"]]
+    if "keys_retired" in result and extract.size not in sizes:
+        yield "retired", ("only retired keys have signed it, so anyone who has those keys could have forged it. They were replaced by %s. "
+                          "Keep your trust file, and ask for a new extract" % minute_of(result["keys_retired"]))
+    if memory and not sizes or keys.recalled is None:
+        yield "other_log", ("your earlier checks were of another log%s. A restore or takeover looks like this, but so does a forgery. "
+                            "Ask the provider what happened. To accept the new log, run verify.py with --trust and --forget"
+                            % remains(extract, result, memory))
+
+
+def remains(extract: Extract, result: Fields, memory: Collection[Fields]) -> str:
+    """Says whether an extract of another log has the events of the last check."""
+    starts_with_log = "tallied" in result and "from" not in result["proven"]
+    logs = logs_of(memory, result["proven"]["workspace"]) if starts_with_log else []
+    if not logs or not logs[-1]["next"]:
+        return ""
+    kept = extract.roots_at.get(logs[-1]["next"], b"").hex() == logs[-1]["root"]
+    return ", whose events up to %s are %s in this one" % (minute_of(logs[-1]["to"]), "all" if kept else "not all")
+
+
+def doubts_about_extent(result: Fields, memory: Collection[Fields], expect: Expect, allow_later_start: bool,
+                        allow_incomplete: bool) -> Iterator[tuple[str, str]]:
+    if "tallied" not in result:
+        if not (expect.complete or expect.start or expect.end or allow_incomplete):
+            yield "incomplete", ("its entries are genuine, but nothing proves that none was left out. Ask for a new extract of your "
+                                 "whole workspace. If you asked for a selection, pass --allow-incomplete")
+        return
+    span = result["proven"]
+    if not expect.workspace and logs_of(memory) and not logs_of(memory, span["workspace"]):
+        yield "workspace", ("it is the log of %s, but your earlier checks were of %s. If you asked for this one, pass --expect-workspace"
+                            % (name_of(span["workspace"]), name_of(logs_of(memory)[-1]["workspace"])))
+    if "from" in span and not (expect.start or allow_later_start or allow_incomplete):
+        yield "start", "it starts only on %s. If you asked for that, pass --expect-from" % minute_of(span["from"], round_up=True)
+    logs = logs_of([mark for mark in memory if mark["origin"] == result["origin"]], span["workspace"])
+    if logs and span["to"] < logs[-1]["to"] and not expect.end:
+        yield "end", ("it ends on %s, before an extract that you have checked already. If you want this older one, pass --expect-to"
+                      % minute_of(span["to"]))
+
+
+def doubts_about_content(extract: Extract, expect: Expect) -> Iterator[tuple[str, str]]:
+    missing = ("unexplained", "lost") if extract.complete else ("unexplained",)
+    unexcused = [sequence for sequence, fate in extract.fates.items()
+                 if fate in missing and not any(includes(kinds, extract.lacking[sequence].names[0][2]) for kinds, _ in expect.kept)]
+    if not unexcused:
+        return
+    listed = ", ".join(map(str, unexcused[:20])) + (" and %d more" % (len(unexcused) - 20) if len(unexcused) > 20 else "")
+    yield "absent", ("the content of %s is missing, and no erasure or expiry explains that (%s %s). Ask for a new extract. "
+                     "If this one is from before release 0.6, say for how long content must be kept, with --expect-kept"
+                     % (number_of(len(unexcused), "event"), "entry" if len(unexcused) == 1 else "entries", listed))
+
+
+def erasures_of(extract: Extract) -> dict[int, int]:
+    """Returns the redactions that explain absences, by their targets, oldest first."""
+    return {target: at for target, at in extract.redactions.items() if extract.fates.get(target) == "redacted"}
+
+
+def erasures_hash(extract: Extract, last: int) -> str:
+    return hashlib.sha256(b"".join(at.to_bytes(8, "big") for at in erasures_of(extract).values() if at <= last)).hexdigest()
+
+
+def new_mark(extract: Extract, result: Fields, keys: Keys, marks: list[Fields]) -> Optional[Fields]:
+    """Returns what to remember of a successful check, unless the marks have that already."""
+    mark: Fields = {name: result[name] for name in ("origin", "size", "root")}
+    if keys.taken:
+        mark["steps"] = [step.written for step in keys.taken]
+    if "tallied" in result:
+        mark["log"] = {**result["proven"], "next": max(extract.entries, default=-1) + 1, "root": root_of_subtrees(extract.up_to_newest).hex(),
+                       "erasure": max(erasures_of(extract).values(), default=0), "erasures": erasures_hash(extract, extract.size),
+                       "expired": result["expired"]}
+    known = any(old["size"] == mark["size"] and mark.get("log") in (None, old.get("log")) for old in marks)
+    return mark if keys.taken or not known else None
+
+
+def minute_of(moment: str, round_up: bool = False) -> str:
+    """Returns a TIME for people."""
+    seconds = calendar.timegm(time.strptime(moment[:16], "%Y-%m-%dT%H:%M"))
+    at = time.gmtime(seconds + 60 if round_up and moment[17:] != "00.000000000Z" else seconds)
+    return "%d %s" % (at.tm_mday, time.strftime("%B %Y, %H:%M UTC", at))
+
+
+def name_of(workspace: str) -> str:
+    return workspace if re.fullmatch("[a-z0-9._-]+", workspace) else json.dumps(workspace)
+
+
+def verdict(result: Fields) -> str:
+    entries = "%d %s" % (result["entries"], "entry" if result["entries"] == 1 else "entries")
+    span = result["proven"]
+    if not result["trusted"]:
+        return "This extract has %s. Without a trust file, nothing shows that it is genuine: anyone could have made it up." % entries
+    if not span:
+        return "This extract of %s is genuine. It is a selection, so others may have been left out." % entries
+    subject = "The log of " + name_of(span["workspace"]) if "tallied" in result else "The log"
+    if "from" not in span:
+        return "%s is genuine and complete up to %s." % (subject, minute_of(span["to"]))
+    if span["from"][:16] == span["to"][:16]:
+        return "%s is genuine, but complete only for a part of one minute, on %s." % (subject, minute_of(span["to"]))
+    return "%s is genuine and complete from %s up to %s." % (subject, minute_of(span["from"], round_up=True), minute_of(span["to"]))
+
+
+def summary(extract: Extract, result: Fields, expect: Expect, marks: list[Fields]) -> Iterator[str]:
+    """Yields the verdict of an extract without doubts, and then what is new."""
+    yield verdict(result)
+    last = None
+    if "tallied" in result and result["trusted"]:
+        logs = logs_of(marks, result["proven"]["workspace"])
+        last = logs[-1] if logs and logs[-1]["to"] <= result["proven"]["to"] else None
+        if not last:
+            yield "It has %s." % number_of(result["entries"], "event")
+        elif last["to"] == result["proven"]["to"]:
+            yield "It ends at the same time as your last check. If you expected a later end, ask for a new extract."
+        else:
+            events = sum(sequence >= last["next"] for sequence in extract.entries)
+            yield "It has %s since your last check, which reached %s." % (number_of(events, "new event"), minute_of(last["to"]))
+    for clause in (*late_start(result, expect), *losses(extract, result, last)):
+        yield clause[0].upper() + clause[1:] + "."
+
+
+def losses(extract: Extract, result: Fields, last: Optional[Fields]) -> Iterator[str]:
+    """Yields clauses for what an extract lacks, except for what the last check has shown."""
+    news = result.get("new", result)
+    expired, erased, reasons = result["expired"], news["redacted"], news.get("erasure_reasons", [])
+    noun = "further event" if last else "event"
+    if last:
+        saw_earlier = erasures_hash(extract, last["erasure"]) == last["erasures"]
+        targets = [target for target, at in erasures_of(extract).items() if at > last["erasure"] or not saw_earlier]
+        erased, reasons = len(targets), reasons_of(extract, targets)
+        if result["proven"].get("from") == last.get("from"):
+            expired -= last["expired"]
+    elif "restored" in news:
+        yield breaks_text(news.get("breaks", []))
+    if "no_views" in result:
+        yield "someone has removed the events' readable form"
+    if news["lost"]:
+        yield "the ledger has lost the content of " + number_of(news["lost"], "event")
+    if result["unexplained"]:
+        yield "the content of %s is absent, as you allow" % number_of(len(result["unexplained"]), "event")
+    if expired > 0:
+        yield "the content of %s has expired, under the provider's retention rules" % number_of(expired, noun)
+    if erased:
+        yield "the provider has erased the content of " + number_of(erased, noun) + quoted_reasons(reasons)
+
+
+# --- Section 15: the previous extract, and the details.
 
 def read_previous(previous: str) -> Extract:
     try:
@@ -1700,10 +1978,14 @@ def clauses(findings: Fields, with_reasons: bool = False) -> Iterator[str]:
     if not findings["redacted"]:
         return
     erased = "the provider has erased the content of %s, last at %s" % (number_of(findings["redacted"], "event"), to_second(findings["last_erasure"]))
-    reasons = [json.dumps(reason[:200]) for reason in findings.get("erasure_reasons", [])]
-    if len(reasons) > 3:
-        reasons[3:] = ["and others"]
-    yield erased + " (reasons given: %s)" % ", ".join(reasons) if with_reasons and reasons else erased
+    yield erased + quoted_reasons(findings.get("erasure_reasons", [])) if with_reasons else erased
+
+
+def quoted_reasons(reasons: list[str]) -> str:
+    shown = [json.dumps(reason[:200]) for reason in reasons]
+    if len(shown) > 3:
+        shown[3:] = ["and others"]
+    return " (reasons given: %s)" % ", ".join(shown) if shown else ""
 
 
 def late_start(result: Fields, expect: Expect) -> Iterator[str]:
@@ -1810,8 +2092,8 @@ def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]
                    "unless you asked for that, someone may have removed entries" % previous)
     yield from break_lines(result)
     if "key_changes" in result:
-        yield ("keys: they have changed in %s that the previous keys have signed, the last at %s. Your trust file still trusts "
-               "the retired keys, until you update it with --follow" % (number_of(result["key_changes"], "step"), result["keys_changed"]))
+        yield ("keys: they have changed in %s that the previous keys have signed, the last at %s. Only a check that remembers "
+               "this one refuses the retired keys. For receipts, update your trust file with --follow" % (number_of(result["key_changes"], "step"), result["keys_changed"]))
     for fate in ("redacted", "expired", "lost"):
         if result[fate]:
             yield "%s: %d payloads" % (fate, result[fate])
@@ -1865,6 +2147,92 @@ def write_trust_file(path: str, policy: Policy) -> None:
         file.flush()
         os.fsync(file.fileno())
     os.replace(path + ".new", path)
+
+
+class Inconclusive(Exception):
+    """Nothing is known to be wrong, but the check is no success."""
+
+
+class Memory:
+    """The marks that concern one trust file, in the files that `exonode verify` uses too."""
+
+    def __init__(self, trust_file: str, policy: Policy) -> None:
+        home = os.environ.get("HOME")
+        config = {"win32": os.environ.get("APPDATA"), "darwin": home and os.path.join(home, "Library", "Application Support")}
+        base = config.get(sys.platform, os.environ.get("XDG_CONFIG_HOME") or home and os.path.join(home, ".config"))
+        self.folder = os.path.join(base, "exonode", "verified") if base else ""
+        self.ledgers = {self.short_hash(split_origin(key.name)[0]) for key in policy.logs}
+        self.path = self.short_hash(os.path.abspath(trust_file)) if os.path.isfile(trust_file) else None
+
+    @staticmethod
+    def short_hash(said: str) -> str:
+        return hashlib.sha256(said.encode("utf-8", "surrogateescape")).hexdigest()[:16]
+
+    def files(self) -> list[str]:
+        try:
+            names = sorted(os.listdir(self.folder))
+        except OSError as err:
+            if os.path.isdir(self.folder):
+                raise Inconclusive("the memory of earlier checks can't be read: %s" % err)
+            return []  # add reports a place that can't be used
+        matches = (re.fullmatch(r"([^-]*)-([^-]*)-[^-]*\.json", name) for name in names)
+        return [os.path.join(self.folder, match[0]) for match in matches if match and (match[1] in self.ledgers or match[2] == self.path)]
+
+    def marks(self) -> list[Fields]:
+        marks = []
+        for path in self.files():
+            said = ""
+            with contextlib.suppress(OSError, ValueError), open(path, encoding="utf-8", newline="") as file:
+                said = file.read()
+            if not path.endswith(self.short_hash(said) + ".json"):
+                raise Inconclusive("the memory of earlier checks is damaged: put %s back from a backup, or use --forget" % path)
+            marks.append(json.loads(said))
+        return marks
+
+    def add(self, mark: Fields) -> None:
+        said = quoted(mark)
+        name = "%s-%s-%s.json" % (self.short_hash(split_origin(mark["origin"])[0]), self.path or "none", self.short_hash(said))
+        try:
+            os.makedirs(self.folder, 0o700, exist_ok=True)
+            with tempfile.NamedTemporaryFile(dir=self.folder, delete=False) as file:
+                file.write(said.encode())
+                file.flush()
+                os.fsync(file.fileno())
+            os.replace(file.name, os.path.join(self.folder, name))
+        except OSError as err:
+            print("note: this check can't be remembered, so later ones won't be compared with it: %s" % err, file=sys.stderr)
+
+    def forget(self) -> int:
+        files = self.files()
+        for path in files:
+            os.remove(path)
+        return len(files)
+
+
+def is_of_report(path: str) -> bool:
+    """Reports whether the user has named the extract in a period report, which is a selection."""
+    folder, name = os.path.split(path)
+    return name == "entries.jsonl" and os.path.exists(os.path.join(folder, "parameters.json"))
+
+
+def check_extract(lines: list[str], args: argparse.Namespace, expect: Expect) -> int:
+    """Verifies an extract as the command line asks, and returns the exit status."""
+    policy = Policy(read_text(args.trust)) if args.trust else None
+    memory = Memory(args.trust, policy) if policy and not args.no_memory else None
+    marks = memory.marks() if memory else []
+    asks_for_report = is_of_report(args.export) and not logs_of(marks)  # the provider may have chosen the name
+    with contextlib.redirect_stdout(io.StringIO()) as signers:
+        result, followed = verify_extract(lines, policy, args.previous, expect, args.allow_later_start,
+                                          args.allow_incomplete or asks_for_report, marks)
+    doubts = result.get("inconclusive", ())
+    if args.follow and followed and "future" not in doubts:
+        need(re.match(r'[^,]*(\+steps|/3)",', lines[0]), "the extract has no steps: ask for a new one")
+        write_trust_file(args.follow, followed)
+    details = ["", *describe_extract(result, expect), signers.getvalue() + UNCHECKED] if args.details else []
+    print(json.dumps(result) if args.json else "\n".join(result["summary"] + details))
+    if memory and "mark" in result:
+        memory.add(result["mark"])
+    return 5 if doubts else 0
 
 
 def read_input(path: str) -> tuple[Optional[list[str]], bytes]:
@@ -1933,6 +2301,10 @@ def main() -> int:
     parser.add_argument("--previous", metavar="FILE", help="an earlier extract to compare with the extract")
     parser.add_argument("--allow-later-start", action="store_true",
                         help="accept an extract that claims to start after entries of --previous, and lacks them")
+    parser.add_argument("--allow-incomplete", action="store_true", help="accept an extract that is only a selection")
+    parser.add_argument("--details", action="store_true", help="say in full what the extract proves, and what that rests on")
+    parser.add_argument("--no-memory", action="store_true", help="neither use nor add to what earlier checks have remembered")
+    parser.add_argument("--forget", action="store_true", help="forget the earlier checks for --trust, to accept a new log")
     parser.add_argument("--expect-workspace", metavar="NAME", type=workspace_argument, help="fail unless the extract is of this workspace")
     parser.add_argument("--expect-complete", action="store_true", help="fail unless it is proven that no entry is missing")
     parser.add_argument("--expect-from", metavar="TIME", type=time_argument,
@@ -1946,7 +2318,9 @@ def main() -> int:
     parser.add_argument("--json", action="store_true", help="print what the extract proves as JSON")
     parser.add_argument("--trust", metavar="FILE", help="the trust file (`exonode trust export`)")
     args = parser.parse_args()
-    if not args.export and (args.checkpoint or not args.receipt):
+    if args.forget and (args.export or args.receipt or not args.trust):
+        parser.error("give --forget only --trust")
+    if not args.export and (args.checkpoint or not args.receipt and not args.forget):
         parser.error("give an export, or only --receipt")
     kept = tuple(itertools.chain(*args.expect_kept))
     if len(dict(kept)) < len(kept):
@@ -1963,19 +2337,15 @@ def main() -> int:
     for stream in (sys.stdout, sys.stderr):  # entries may contain terminal control sequences
         stream.reconfigure(encoding="ascii", errors="backslashreplace")  # type: ignore[attr-defined]
     try:
+        if args.forget:
+            print("forgot " + number_of(Memory(args.trust, Policy(read_text(args.trust))).forget(), "check"))
+            return 0
         chain = None
         lines, data = read_input(args.export) if args.export else (None, b"")
         if lines:
             if args.checkpoint or args.receipt:
                 parser.error("an extract has its own checkpoint: omit --checkpoint and --receipt")
-            with contextlib.redirect_stdout(io.StringIO()) as signers:
-                result, followed = verify_extract(lines, Policy(read_text(args.trust)) if args.trust else None,
-                                                  args.previous, expect, args.allow_later_start)
-            if args.follow and followed:
-                need('+steps"' in lines[0].partition(",")[0], "the extract has no steps: ask for one from `exonode export --steps`")
-                write_trust_file(args.follow, followed)
-            print(json.dumps(result) if args.json else "\n".join([*describe_extract(result, expect), signers.getvalue() + UNCHECKED]))
-            return 0
+            return check_extract(lines, args, expect)
         if args.previous or args.json or args.follow or any(expect) or args.trust and not (args.checkpoint or args.receipt):
             need(not args.export or data.startswith((b"exonode-export/", b'{"format":"exonode-export/', b"c2sp.org/")),
                  "the file is not an extract")
@@ -2002,6 +2372,9 @@ def main() -> int:
             verify_checkpoint(Note(read_text(args.checkpoint)), policy, chain)
         if args.receipt:
             verify_receipt(read_text(args.receipt), policy, chain)
+    except Inconclusive as err:
+        print("verify.py: inconclusive: %s" % err, file=sys.stderr)
+        return 5
     except (Bad, OSError) as err:
         print("verify.py: %s" % err, file=sys.stderr)
         return 1 if isinstance(err, Bad) else 2

@@ -10,6 +10,9 @@ import (
 // retiredComment starts a line with a Retired. Other programs ignore it, since they would accept its keys at any size.
 const retiredComment = "# exonode retired "
 
+// ErrRetired is wrapped, along with ErrQuorum, if retired keys have signed something that is later than their step.
+var ErrRetired = errors.New("retired keys have signed it")
+
 // Retired is a set of keys that a step has replaced. Thieves may have them by now.
 type Retired struct {
 	// Size and Time are those of the step. The keys vouch for no larger tree, and for no later entry.
@@ -117,7 +120,8 @@ func (p *Policy) VerifyPast(n *Note, newest int64) (Judgement, error) {
 		}
 	}
 	if exceeded != nil {
-		return current, fmt.Errorf("%w; its signers were enough only until %s, and for the first %d entries", refused, exceeded.Date(), exceeded.Size)
+		return current, fmt.Errorf("%w, but they were enough only until %s, and for the first %d entries; it may be forged, so keep your trust file (%w)",
+			ErrRetired, exceeded.Date(), exceeded.Size, refused)
 	}
 	return current, refused
 }

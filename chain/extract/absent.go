@@ -2,6 +2,8 @@ package extract
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"slices"
 	"unique"
@@ -28,7 +30,7 @@ type Absent struct {
 const maxReasons = 10
 
 // absences follows an extract's entries. Unlike [chain.Absences], it goes on after an unexplained payload. It keeps 24 bytes per
-// absent payload, and as many per erasure.
+// absent payload, and 32 per erasure.
 type absences struct {
 	counts Absent
 	list   []absence
@@ -37,6 +39,7 @@ type absences struct {
 	// events has the distinct events of list, without sequences and times.
 	events map[chain.Erasable]*chain.Erasable
 	expiry *chain.Expiry
+	proven provenExpiry
 	losses chain.Losses
 }
 
@@ -48,9 +51,10 @@ type absence struct {
 
 // erasure is the redaction that explains an absence.
 type erasure struct {
-	target int // in absences.list
-	time   int64
-	reason unique.Handle[string]
+	target   int // in absences.list
+	sequence uint64
+	time     int64
+	reason   unique.Handle[string]
 }
 
 // cause is why a payload is absent. It doesn't tell expired payloads from unexplained ones, since few readers see sweeps.
@@ -80,6 +84,7 @@ func (a *absences) add(e *Entry) error {
 	if sweep != nil {
 		a.expiry = a.expiry.With(sweep)
 	}
+	a.proven.add(&e.Header)
 	if e.Withheld {
 		a.counts.Withheld++
 	}
@@ -100,7 +105,7 @@ func (a *absences) markRedacted(target uint64, redaction *Entry) {
 	var members map[string]any
 	_ = json.Unmarshal(redaction.Envelope.Payload, &members) // the target has been read from it
 	reason, _ := members["reason"].(string)
-	a.erasures = append(a.erasures, erasure{i, redaction.Header.Time, unique.Make(reason)})
+	a.erasures = append(a.erasures, erasure{i, redaction.Header.Sequence, redaction.Header.Time, unique.Make(reason)})
 }
 
 // index finds an entry in the list.
@@ -153,11 +158,45 @@ func (a *absences) result() Absent {
 			out.Redacted++
 		case cause == lostCause:
 			out.Lost++
-		case a.expiry.Covers(x.erasable()):
+		case a.expiry.Covers(x.erasable()), a.proven.covers(x.erasable()):
 			out.Expired++
 		default:
 			out.Unexplained = append(out.Unexplained, x.sequence)
 		}
 	}
 	return out
+}
+
+// unexcused returns the unexplained entries for whose kinds no period is stated. withLost adds such entries that are lost.
+func (a *absences) unexcused(unexplained []uint64, withLost bool, periods keptFor) (list []uint64) {
+	for _, x := range a.list {
+		_, isUnexplained := slices.BinarySearch(unexplained, x.sequence)
+		isLost := withLost && a.causeOf(x) == lostCause
+		if !isUnexplained && !isLost {
+			continue
+		}
+		if _, stated := periods.of(x.event.Kind); !stated {
+			list = append(list, x.sequence)
+		}
+	}
+	return list
+}
+
+// erasuresHash returns a hash of the sequences of the redactions that explain absences, up to a last one.
+func (a *absences) erasuresHash(last uint64) chain.Hash {
+	var sequences []byte
+	for _, e := range a.erasures {
+		if e.sequence <= last {
+			sequences = binary.BigEndian.AppendUint64(sequences, e.sequence)
+		}
+	}
+	return sha256.Sum256(sequences)
+}
+
+// newestErasure returns the sequence of the newest redaction that explains an absence, or 0.
+func (a *absences) newestErasure() uint64 {
+	if len(a.erasures) == 0 {
+		return 0
+	}
+	return a.erasures[len(a.erasures)-1].sequence
 }

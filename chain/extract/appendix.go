@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 )
 
-// maxRepeats limits the breaks, and the steps.
+// maxRepeats limits the breaks, the steps, and the shares.
 const maxRepeats = 10_000
 
 // These are how the lines of an appendix begin.
@@ -18,6 +18,7 @@ const (
 	genesisStart = `{"genesis":`
 	breakStart   = `{"break":`
 	stepStart    = `{"step":`
+	shareStart   = `{"expiry":`
 )
 
 // maxRepeatedBytes limits the lines of one sort, which stay in memory. It is enough for a thousand steps with ML-DSA.
@@ -31,6 +32,8 @@ type Appendix struct {
 	Claims []BreakClaim
 	// Steps are the changes of the log's keys. A Reader doesn't look into them.
 	Steps []string
+	// Shares prove expiry. They need Info.ProvesExpiry. A Reader doesn't look into them.
+	Shares []Share
 }
 
 // Genesis is the header of entry 0, with its inclusion proof.
@@ -49,7 +52,7 @@ type stepLine struct {
 
 // beginsAppendix reports whether a line is meant as one of the appendix.
 func beginsAppendix(line []byte) bool {
-	return slices.ContainsFunc([]string{genesisStart, breakStart, stepStart}, func(start string) bool {
+	return slices.ContainsFunc([]string{genesisStart, breakStart, stepStart, shareStart}, func(start string) bool {
 		return bytes.HasPrefix(line, []byte(start))
 	})
 }
@@ -76,6 +79,11 @@ func (r *Reader) readAppendix(line []byte) (a Appendix, last []byte, _ error) {
 	}
 	for _, l := range steps {
 		a.Steps = append(a.Steps, l.Step)
+	}
+	if r.ProvesExpiry {
+		if a.Shares, line, err = readLines[Share](r, line, shareStart, maxRepeats); err != nil {
+			return a, nil, err
+		}
 	}
 	if !bytes.HasPrefix(line, []byte(lastStart)) {
 		return a, nil, fmt.Errorf("%w: line %d is out of order", ErrFormat, r.lines.number)
@@ -132,11 +140,15 @@ func (w *Writer) writeAppendix() error {
 	for _, step := range w.Steps {
 		lines = append(lines, stepLine{step})
 	}
+	for _, share := range w.Shares {
+		lines = append(lines, share)
+	}
 	switch {
 	case len(lines) > 0 && !w.withSteps:
 		return errors.New("extract: this format has no appendix")
-	case max(len(w.Claims), len(w.Steps)) > maxRepeats:
-		return fmt.Errorf("extract: there are %d breaks and %d steps, but the format allows only %d of each", len(w.Claims), len(w.Steps), maxRepeats)
+	case max(len(w.Claims), len(w.Steps), len(w.Shares)) > maxRepeats:
+		return fmt.Errorf("extract: there are %d breaks, %d steps and %d shares, but the format allows only %d of each",
+			len(w.Claims), len(w.Steps), len(w.Shares), maxRepeats)
 	}
 	for _, line := range lines {
 		if err := w.line(line); err != nil {

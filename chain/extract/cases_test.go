@@ -176,7 +176,7 @@ func summary(r *Result) string {
 
 func TestCases(t *testing.T) {
 	codes := map[string]error{
-		"format": ErrFormat, "entry": ErrEntry, "proof": chain.ErrProof, "previous": ErrPrevious, "expected": ErrExpected,
+		"format": ErrFormat, "entry": ErrEntry, "proof": chain.ErrProof, "previous": ErrPrevious, "expected": ErrExpected, "memory": ErrMemory,
 		"quorum": checkpoint.ErrQuorum, "signature": checkpoint.ErrSignature, "step": checkpoint.ErrStep,
 	}
 	says := make(map[string]string)
@@ -186,17 +186,22 @@ func TestCases(t *testing.T) {
 	var rows []string
 	for _, c := range allCases() {
 		row := struct {
-			Name     string  `json:"name"`
-			Error    string  `json:"error,omitempty"`
-			Says     string  `json:"says,omitempty"`
-			Result   *Result `json:"result,omitempty"`
-			Trust    string  `json:"trust,omitempty"`
-			Extract  string  `json:"extract"`
-			Previous string  `json:"previous,omitempty"`
-			Bytes    []byte  `json:"bytes,omitempty"`
-			Expect   Expect  `json:"expect,omitzero"`
-			Later    bool    `json:"allow_later_start,omitempty"`
+			Name       string   `json:"name"`
+			Error      string   `json:"error,omitempty"`
+			Says       string   `json:"says,omitempty"`
+			Result     *Result  `json:"result,omitempty"`
+			Summary    []string `json:"summary,omitempty"`
+			Trust      string   `json:"trust,omitempty"`
+			Extract    string   `json:"extract"`
+			Previous   string   `json:"previous,omitempty"`
+			Bytes      []byte   `json:"bytes,omitempty"`
+			Expect     Expect   `json:"expect,omitzero"`
+			Later      bool     `json:"allow_later_start,omitempty"`
+			Incomplete bool     `json:"allow_incomplete,omitempty"`
+			Memory     []Mark   `json:"memory,omitempty"`
 		}{Name: c.name, Says: says[c.name], Extract: c.extract.String(), Previous: c.previous.String(), Expect: c.opts.Expect, Later: c.opts.AllowLaterStart}
+		row.Incomplete = c.opts.AllowIncomplete
+		row.Memory = c.opts.Memory
 		opts := c.opts
 		if opts.Trust != nil {
 			row.Trust = opts.Trust.String()
@@ -215,8 +220,15 @@ func TestCases(t *testing.T) {
 				t.Errorf("%s: %v, want %s", c.name, err, c.want)
 			}
 			t.Logf("%s: %v", c.name, err)
+		} else if strings.HasPrefix(c.name, "customer: ") { // TestCustomersCheck has the outcome
+			if codes[c.want] != nil {
+				t.Errorf("%s: no error, want %s", c.name, c.want)
+			}
 		} else if got := summary(row.Result); got != c.want || row.Result.Trusted != (opts.Trust != nil) {
 			t.Errorf("%s: %s, trusted %t, want %s", c.name, got, row.Result.Trusted, c.want)
+		}
+		if row.Result != nil {
+			row.Summary = row.Result.Summary()
 		}
 		if !utf8.ValidString(row.Extract) {
 			row.Bytes = []byte(row.Extract)

@@ -39,7 +39,7 @@ func (l *firstLine) checkComplete() error {
 	s := &l.Selection
 	workspace := s.Filter["workspace"]
 	switch {
-	case (c != nil) != strings.HasPrefix(l.Format, CompleteFormat):
+	case l.Format != ExpiryFormat && (c != nil) != strings.HasPrefix(l.Format, CompleteFormat):
 		return fmt.Errorf("%w: its first line doesn't fit its format", ErrFormat)
 	case c == nil:
 		return nil

@@ -117,7 +117,7 @@ func completeCases() (all []optionCase) {
 	add("a limited reader", whole.edit(0, `"acme"}`, `"acme"},"partial":true`), "format")
 	add("the workspace system", l.between(system, 0, 5, "0 7x"), "format")
 	add("the first format", whole.edit(0, "extract/2", "extract/1"), "format")
-	add("a later format", whole.edit(0, "extract/2", "extract/3"), "format")
+	add("a later format", whole.edit(0, "extract/2", "extract/4"), "format")
 	strip := func(f file) file { return f.edit(0, "extract/2", "extract/1").edit(0, `,"complete":.*`, "}") }
 	add("a tally in an ordinary extract", strip(whole), "entry")
 	expect("the proof removed", strip(life("1 3")), acme, "expected")
@@ -154,7 +154,7 @@ func completeCases() (all []optionCase) {
 func TestCompleteSentence(t *testing.T) {
 	text := newTalliedLog().between("acme", 0, 5, "1a 3a 4 7x 13x").String()
 	trust := must(checkpoint.ParsePolicy([]byte(trustFile(firstEpoch))))
-	lines := must(Verify(strings.NewReader(text), Options{Trust: trust})).Summary()
+	lines := must(Verify(strings.NewReader(text), Options{Trust: trust})).Details()
 	for _, words := range []string{"is complete", `"acme"`, "up to " + second(5), "1 payload absent", "denials and requests"} {
 		if !strings.Contains(lines[0], words) {
 			t.Errorf("%q lacks %q", lines[0], words)
@@ -164,7 +164,7 @@ func TestCompleteSentence(t *testing.T) {
 		t.Errorf("%q doesn't say whom the reader trusts", lines)
 	}
 	untrusted := must(Verify(strings.NewReader(text), Options{}))
-	if said := fmt.Sprint(untrusted.Summary(), untrusted.Completeness()); strings.Contains(said, "complete") {
+	if said := fmt.Sprint(untrusted.Details(), untrusted.Completeness()); strings.Contains(said, "complete") {
 		t.Errorf("without a trust file: %s", said)
 	}
 }

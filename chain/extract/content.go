@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/internal/text/plural"
 )
 
-// clockSlack is how far a checkpoint's time may be ahead of the verifier's clock.
+// clockSlack is how far the time of a checkpoint, tally or step may be ahead of the verifier's clock.
 const clockSlack = 5 * time.Minute
 
 // NoContent describes events whose content is absent, although no erasure is recorded.
@@ -87,9 +87,15 @@ func (a *absences) judge(periods keptFor, signed time.Time, chosen func(absence)
 			early.add(x, age)
 		}
 	}
+	a.describeErasures(&f, func(e erasure) bool { return chosen(a.list[e.target]) })
+	return f, early
+}
+
+// describeErasures adds the chosen erasures to some findings.
+func (a *absences) describeErasures(f *Findings, chosen func(erasure) bool) {
 	var last int64
 	for _, e := range a.erasures {
-		if !chosen(a.list[e.target]) {
+		if !chosen(e) {
 			continue
 		}
 		f.Redacted++
@@ -100,7 +106,6 @@ func (a *absences) judge(periods keptFor, signed time.Time, chosen func(absence)
 		}
 	}
 	f.LastErasure = timeOrEmpty(last)
-	return f, early
 }
 
 // reasonLines quotes the reasons for some erasures, such as "a new erasure".

@@ -66,10 +66,10 @@ func TestFirstSentenceNamesWhatIsMissing(t *testing.T) {
 		r, err := Verify(strings.NewReader(c.extract.String()), opts)
 		first := fmt.Sprint(err)
 		if err == nil {
-			first, _, _ = strings.Cut(r.Summary()[0], ". ")
+			first, _, _ = strings.Cut(r.Details()[0], ". ")
 		}
 		if err == nil && c.previous != nil { // the second sentence has the old news
-			first += r.Summary()[1]
+			first += r.Details()[1]
 		}
 		if strings.HasPrefix(c.name, "epochs") && !regexp.MustCompile(`recovered \w+ its entr.*may have been lost`).MatchString(first) {
 			t.Errorf("%s: %s", c.name, first)
@@ -82,7 +82,7 @@ func TestFirstSentenceNamesWhatIsMissing(t *testing.T) {
 		for words, want := range map[string]bool{
 			"no content":          absent && !hasPeriod,
 			"provider has erased": r.Redacted > 0,
-			"readable form":       c.name == "content: no readable form",
+			"readable form":       c.name == "content: no readable form" || c.name == "customer: a log that looks like a report",
 		} {
 			if strings.Contains(first, words) != want {
 				t.Errorf("%s: want %q to be said: %t: %s", c.name, words, want, first)

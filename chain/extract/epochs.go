@@ -209,7 +209,7 @@ func (t *review) explainTrust(err error, trust *checkpoint.Policy) error {
 		const advice = "if the provider has replaced its ledger, events may have been lost or changed, so ask what happened before you accept new keys"
 		return &OtherLogError{origins.Mismatch(trust, r.Origin) + ", and " + t.history.start(), advice, err}
 	case origins.OtherEpoch:
-		const advice = "ask the provider what happened, and for the trust file from the time of this extract"
+		const advice = "a restore looks like a forgery, so keep your trust file, and ask the provider what happened before you accept new keys"
 		return &OtherLogError{"the trust file is from another epoch, and going by the unverified extract, " + t.history.change(epoch), advice, err}
 	}
 	voters := *trust
@@ -217,12 +217,12 @@ func (t *review) explainTrust(err error, trust *checkpoint.Policy) error {
 	if _, lacks := voters.Verify(r.End.Note); lacks == nil {
 		return fmt.Errorf("%w; your outside witnesses have not cosigned it, so ask for an extract from `exonode export --wait witnessed`", err)
 	}
-	advice := "if the cluster's keys or nodes have changed, ask for an extract from `exonode export --steps`, or use the trust file from the time of this one"
+	advice := "it has no steps, so if the cluster's keys have changed, ask for a new extract; " + mayBeForged(trust)
 	if r.WithSteps {
-		advice = "no steps lead from your trust file to its keys; if they have changed under release 0.4.0, get the trust file from the time of this extract"
+		advice = "no steps lead to its keys; " + mayBeForged(trust)
 	}
 	if !namesChain(r.Origin) {
-		advice += "; otherwise, this may be another ledger with the same name"
+		advice += "; it may also be of another ledger with the same name"
 	}
 	return fmt.Errorf("%w; %s", err, advice)
 }

@@ -12,7 +12,8 @@ var ErrExpected = errors.New("the extract does not prove what you expect")
 
 // Expect is what the person who verifies has asked for. Unlike a [Selection], the exporter can't choose it.
 type Expect struct {
-	// Workspace is the only workspace of the extract. If it is empty, Complete is about all workspaces.
+	// Workspace is the only workspace of the extract. If it is empty, Complete is about all workspaces, but From and To
+	// accept the log of one.
 	Workspace string `json:"workspace,omitempty"`
 	// Complete asks for a proof that no entry is missing.
 	Complete bool `json:"complete,omitempty"`
@@ -83,10 +84,12 @@ func (x Expect) unmet(r *Result) string {
 	return news
 }
 
+// completeness reports whether x asks for a proof that no entry is missing.
+func (x Expect) completeness() bool { return x.Complete || x.From != nil || x.To != nil }
+
 // unproven is unmet without regard to Intact.
 func (x Expect) unproven(r *Result) string {
 	workspace := r.Selection.Filter["workspace"]
-	complete := x.Complete || x.From != nil || x.To != nil
 	switch {
 	case x == Expect{}:
 		return ""
@@ -98,11 +101,11 @@ func (x Expect) unproven(r *Result) string {
 		return fmt.Sprintf("it is of the workspace %q, and not of %q", workspace, x.Workspace)
 	case r.early.Events > 0:
 		return r.early.describe(" within the period that you expect")
-	case !complete:
+	case !x.completeness():
 		return ""
 	case r.Proven == nil:
 		return "it has no proof that it is complete"
-	case r.Proven.Workspace != x.Workspace:
+	case r.Proven.Workspace != x.Workspace && (x.Complete || x.Workspace != ""):
 		return fmt.Sprintf("it is complete only for the workspace %q; if that is yours, name it as the expected one", r.Proven.Workspace)
 	case !r.Proven.covers(spanTime(x.From), spanTime(x.To)):
 		return fmt.Sprintf("it is proven complete only %v", r.Proven)

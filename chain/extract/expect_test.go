@@ -24,6 +24,9 @@ func allCases() (all []optionCase) {
 	for _, c := range newsCases() {
 		all = append(all, c.optionCase)
 	}
+	for _, c := range customerCases() {
+		all = append(all, c.optionCase)
+	}
 	return all
 }
 
@@ -126,7 +129,7 @@ func TestFirstSentenceOfShortPeriod(t *testing.T) {
 		"":      "No part",
 	} {
 		f := l.extract(where(0, 13, "time_from", second(1), "time_to", second(6)), 600, 0, picks)
-		said := must(Verify(strings.NewReader(f.String()), Options{})).Summary()
+		said := must(Verify(strings.NewReader(f.String()), Options{})).Details()
 		if !strings.Contains(said[0], want) || strings.Contains(strings.Join(said, " "), "unbroken") {
 			t.Errorf("entries %q: %q, want %q first", picks, said, want)
 		}

@@ -27,7 +27,7 @@ const namesFormat = Format + "+names"
 // stepsSuffix ends the format if Info.WithSteps is set. Such an extract may always have erasable names.
 const stepsSuffix = "+steps"
 
-var formats = []string{Format, namesFormat, Format + stepsSuffix, CompleteFormat, CompleteFormat + stepsSuffix}
+var formats = []string{Format, namesFormat, Format + stepsSuffix, CompleteFormat, CompleteFormat + stepsSuffix, ExpiryFormat}
 
 // StartSize is how many bytes Begins needs.
 const StartSize = 128
@@ -39,7 +39,7 @@ func Begins(text []byte) bool {
 	return bytes.Contains(compact, []byte(`"format":"exonode-extract/`))
 }
 
-// A verifier's error wraps one of these, ErrExpected, chain.ErrProof, or an error of checkpoint.Policy.Verify, unless reading failed.
+// A verifier's error wraps one of these, ErrExpected, ErrMemory, chain.ErrProof, or an error of checkpoint.Policy.Verify, unless reading failed.
 var (
 	// ErrFormat means that the file is no extract, or was cut off or reformatted. Get it again.
 	ErrFormat = errors.New("not an intact extract")
@@ -89,13 +89,15 @@ type Info struct {
 	ErasableNames bool `json:"-"`
 	// WithSteps is set if the extract has an appendix. Release 0.4.0 refuses such an extract.
 	WithSteps bool `json:"-"`
+	// ProvesExpiry is set if the appendix may have shares of sweeps. It needs WithSteps. Release 0.5.0 refuses such an extract.
+	ProvesExpiry bool `json:"-"`
 }
 
 // Marks are the exporter's claims about one entry.
 type Marks struct {
 	// Withheld says that the exporter left out the envelope that a redaction would delete.
 	Withheld bool `json:"withheld,omitempty"`
-	// Explains marks a redaction, sweep or loss that wasn't selected, but explains an absent payload. It also marks a tally.
+	// Explains marks a redaction, sweep or loss that wasn't selected, but explains an absent payload. It also marks a tally, and a sweep's root.
 	Explains bool `json:"explains,omitempty"`
 }
 

@@ -65,7 +65,7 @@ func (r *lineReader) fill() error {
 		part, err := r.text.ReadSlice('\n')
 		r.buffer = append(r.buffer, part...)
 		limit := maxOtherLine
-		if bytes.HasPrefix(r.buffer, []byte(`{"sequence":`)) {
+		if bytes.HasPrefix(r.buffer, []byte(`{"sequence":`)) || bytes.HasPrefix(r.buffer, []byte(shareStart)) {
 			limit = maxEntryLine
 		}
 		switch {

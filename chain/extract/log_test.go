@@ -36,9 +36,10 @@ type testLog struct {
 	epoch uint64
 	// signed is the time of cosignatures, in Unix seconds.
 	signed uint64
-	// complete and appendix are for the next extract.
-	complete *Complete
-	appendix *Appendix
+	// The next three fields are for the next extract.
+	complete     *Complete
+	appendix     *Appendix
+	provesExpiry bool
 	// signers, unless nil, sign checkpoints in place of the epoch's keys.
 	signers []*checkpoint.Signer
 }
@@ -165,7 +166,7 @@ type file []string
 // a sequence with letters: "3a" lacks its payload, "3w" withholds it, and "8x" is an explanation.
 func (l *testLog) extract(s Selection, size, previous uint64, picks string) file {
 	var out strings.Builder
-	w := must(NewCompleteWriter(&out, Info{Chain: l.id, Selection: s, WithSteps: l.appendix != nil}, l.complete, FromTiles(l.tiles())))
+	w := must(NewCompleteWriter(&out, Info{Chain: l.id, Selection: s, WithSteps: l.appendix != nil, ProvesExpiry: l.provesExpiry}, l.complete, FromTiles(l.tiles())))
 	if l.appendix != nil {
 		w.Appendix = *l.appendix
 	}

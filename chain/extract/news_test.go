@@ -244,7 +244,7 @@ func TestFirstLineSaysWhatIsNew(t *testing.T) {
 		r, err := Verify(strings.NewReader(c.extract.String()), opts)
 		first := fmt.Sprint(err)
 		if err == nil {
-			first = r.Summary()[0]
+			first = r.Details()[0]
 		}
 		if !strings.Contains(first, c.says) {
 			t.Errorf("%s: %s\nlacks: %s", c.name, first, c.says)
@@ -253,8 +253,8 @@ func TestFirstLineSaysWhatIsNew(t *testing.T) {
 			continue
 		}
 		old := strings.Join(r.Known.clauses(false), "; ")
-		if old != "" && (strings.Contains(first, old) || !strings.Contains(r.Summary()[1], old)) {
-			t.Errorf("%s: want %q only in the second line: %q", c.name, old, r.Summary())
+		if old != "" && (strings.Contains(first, old) || !strings.Contains(r.Details()[1], old)) {
+			t.Errorf("%s: want %q only in the second line: %q", c.name, old, r.Details())
 		}
 	}
 }

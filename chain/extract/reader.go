@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/chain/sweeproot"
 	"github.com/exonode/exonode/chain/tally"
 )
 
@@ -66,7 +67,7 @@ type Reader struct {
 	tree  span
 	head  chain.Head // the newest entry
 	views bool       // whether the entries have their readable form
-	// complete is nil unless the format begins with CompleteFormat.
+	// complete is nil unless the first line has counts.
 	complete *Complete
 }
 
@@ -93,7 +94,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, err
 	}
 	r.Info = first.Info
-	r.WithSteps = strings.HasSuffix(first.Format, stepsSuffix)
+	r.ProvesExpiry = first.Format == ExpiryFormat
+	r.WithSteps = r.ProvesExpiry || strings.HasSuffix(first.Format, stepsSuffix)
 	r.complete = first.Complete
 	return r, first.checkComplete()
 }
@@ -166,6 +168,7 @@ func (r *Reader) problem(e *Entry, shown []byte) string {
 	_, redacts := e.Redacts()
 	sweepOrLoss := h.Workspace == system && (h.Kind == chain.ExpireKind || h.Kind == chain.LossKind)
 	counts := r.complete != nil && tally.Is(h)
+	provesExpiry := r.ProvesExpiry && sweeproot.Is(h)
 	filter := r.Selection.contradicts(&e.Entry)
 	switch {
 	case h.Sequence != e.Record.Sequence:
@@ -180,7 +183,7 @@ func (r *Reader) problem(e *Entry, shown []byte) string {
 		return "is a redaction that names no earlier entry"
 	case e.Withheld && !e.Lacks():
 		return "is marked as withheld, but lacks nothing"
-	case e.Explains && !redacts && !sweepOrLoss && !counts:
+	case e.Explains && !redacts && !sweepOrLoss && !counts && !provesExpiry:
 		return "is marked as an explanation, but is no redaction, sweep or loss"
 	case !e.Explains && filter != "":
 		return fmt.Sprintf("contradicts the claimed filter %s %.100q", filter, r.Selection.Filter[filter])

@@ -14,7 +14,9 @@ import (
 // generation is a log's key, and that of its only voter.
 type generation byte
 
-func (g generation) signers() []*checkpoint.Signer {
+func (g generation) signers() []*checkpoint.Signer { return g.signersFor(origin) }
+
+func (g generation) signersFor(origin string) []*checkpoint.Signer {
 	key := func(n byte) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{n}, 32)) }
 	return []*checkpoint.Signer{
 		must(checkpoint.NewLogSigner(origin, key(2*byte(g)))),
@@ -92,7 +94,7 @@ func stepCases() (t newsTable) {
 	add("keys that the extract itself retires", first.export(l, 50, 0, one), nil, first.trust(), "2+0", retired)
 	add("stolen keys, and a customer who has seen no step", thief.export(l, 600, 0, stolen), nil, first.trust(), "2+0", "")
 
-	add("no steps for new keys", third.export(l, 600, 0), nil, first.trust(), "quorum", "no steps lead from your trust file")
+	add("no steps for new keys", third.export(l, 600, 0), nil, first.trust(), "quorum", "no steps lead to its keys")
 	add("no witness for new keys", today, nil, witnessed, "quorum", "export --wait witnessed")
 	add("the last step left out", third.export(l, 600, 0, one), nil, first.trust(), "quorum", "")
 	add("the first step left out", third.export(l, 600, 0, two), nil, first.trust(), "step", "step at size 100 is missing")
@@ -112,7 +114,7 @@ func TestVerdictNamesChangedKeys(t *testing.T) {
 	c := stepCases()[0]
 	r := must(Verify(strings.NewReader(c.extract.String()), c.opts))
 	const want = "The keys have changed since your trust file, in 2 steps that the previous keys have signed, the last at 2023-11-14T22:16:39Z."
-	if !slices.ContainsFunc(r.Summary(), func(line string) bool { return strings.HasPrefix(line, want) }) {
-		t.Errorf("the summary is %q", r.Summary())
+	if !slices.ContainsFunc(r.Details(), func(line string) bool { return strings.HasPrefix(line, want) }) {
+		t.Errorf("the summary is %q", r.Details())
 	}
 }

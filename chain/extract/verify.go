@@ -18,8 +18,14 @@ type Options struct {
 	Previous io.Reader
 	// AllowLaterStart accepts an extract that lacks the oldest entries of Previous, if it claims to start after them.
 	AllowLaterStart bool
+	// AllowIncomplete says that the caller has asked for a selection, which can't be proven complete.
+	AllowIncomplete bool
+	// Memory has the marks of earlier checks with this trust file. Each must have passed its Check.
+	Memory []Mark
 	// Expect is what the extract must prove. It must have passed its Check.
 	Expect Expect
+	// Now is the verifier's clock. The zero value is the current time.
+	Now time.Time
 	// Each gets each entry, before anything is proved. Its error ends the verification.
 	Each func(*Entry) error
 }
@@ -27,9 +33,11 @@ type Options struct {
 // Result is what a valid extract proves. docs/FORMAT.md defines its members.
 type Result struct {
 	Info
-	Origin string     `json:"origin"`
-	Size   uint64     `json:"size"`
-	Root   chain.Hash `json:"root"`
+	// Inconclusive is empty only if the check is a success. Otherwise, something may be missing or forged.
+	Inconclusive []Doubt    `json:"inconclusive,omitempty"`
+	Origin       string     `json:"origin"`
+	Size         uint64     `json:"size"`
+	Root         chain.Hash `json:"root"`
 	// Trusted is set if the checkpoint satisfies Options.Trust.
 	Trusted bool `json:"trusted"`
 	Keys
@@ -58,6 +66,8 @@ type Result struct {
 	Previous *Continued `json:"previous"`
 	New      *Findings  `json:"new,omitempty"`
 	Known    *Findings  `json:"known,omitempty"`
+	// Mark is what to add to Options.Memory for the next check. It is nil if there is nothing to remember.
+	Mark *Mark `json:"mark,omitempty"`
 
 	End *End                 `json:"-"`
 	By  checkpoint.Judgement `json:"-"`
@@ -66,6 +76,10 @@ type Result struct {
 	met Expect
 	// early describes the events that lack their content within the expected period.
 	early NoContent
+	// doubts explains each item of Inconclusive.
+	doubts []string
+	// since is nil unless the extract is complete, and Options.Memory has an earlier check of its workspace.
+	since *progress
 }
 
 // Range includes both its ends.
@@ -74,11 +88,15 @@ type Range struct {
 	Last  uint64 `json:"last"`
 }
 
-// Verify reads an extract to its end, and checks all that docs/FORMAT.md requires.
+// Verify reads an extract to its end, and checks all that docs/FORMAT.md requires. A valid extract may still lack something, so
+// look at Result.Inconclusive too.
 func Verify(in io.Reader, opts Options) (*Result, error) {
 	periods, err := parseKept(opts.Expect.Kept)
 	if err != nil {
 		return nil, err
+	}
+	if opts.Now.IsZero() {
+		opts.Now = time.Now()
 	}
 	r, err := NewReader(in)
 	if err != nil {
@@ -90,7 +108,7 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 			return nil, err
 		}
 	}
-	t := review{result: Result{Info: r.Info}, history: newHistory()}
+	t := review{result: Result{Info: r.Info}, history: newHistory(), memory: newRecollection(opts.Memory)}
 	if r.complete != nil {
 		t.census = &census{Complete: r.complete, selection: &r.Selection}
 	}
@@ -101,6 +119,7 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 		if err := t.add(e); err != nil {
 			return nil, err
 		}
+		t.memory.add(e, r.tree)
 		if previous != nil {
 			if err := previous.add(e); err != nil {
 				return nil, err
@@ -128,21 +147,59 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 			return nil, err
 		}
 	}
-	if err := t.addFindings(previous, periods, signedAt(&out.By, t.newest, time.Now())); err != nil {
+	if err := t.addFindings(previous, periods, signedAt(&out.By, t.newest, opts.Now)); err != nil {
 		return nil, err
 	}
 	if problem := opts.Expect.unmet(out); problem != "" {
 		return nil, fmt.Errorf("%w: %s", ErrExpected, problem)
 	}
 	out.met = opts.Expect
+	if err := t.conclude(&opts, periods, r.views); err != nil {
+		return nil, err
+	}
 	return out, nil
 }
+
+// conclude decides whether the check of a valid extract is a success, and what to remember of it.
+func (t *review) conclude(opts *Options, periods keptFor, views bool) error {
+	out := &t.result
+	if out.Trusted {
+		if err := t.memory.compare(out); err != nil {
+			return err
+		}
+		out.doubtKeys(t.memory, opts.Now)
+		out.doubtExtent(t.memory, opts)
+	}
+	// Anyone can make a file look like a report's, so that matters only if the caller doesn't ask for everything.
+	mayWithhold := !out.Tallied && (opts.AllowIncomplete || !out.Trusted)
+	if !mayWithhold || !out.looksLikeReport(views) {
+		out.doubtContent(t.absent.unexcused(out.Unexplained, out.Tallied, periods))
+	}
+	if !out.Trusted || out.Inconclusive != nil {
+		return nil
+	}
+	out.Mark = t.memory.mark(out, &t.absent)
+	if !out.Tallied {
+		return nil
+	}
+	if last := latest(t.memory.of(out.Origin), out.Proven.Workspace); last != nil && last.To <= out.Proven.To {
+		out.since = &progress{last: last, events: t.memory.eventsSince(last)}
+		// An exporter could have held an erasure back, behind a later one. All of them then count as new.
+		sawEarlier := t.absent.erasuresHash(last.Erasure) == last.Erasures
+		t.absent.describeErasures(&out.since.erased, func(e erasure) bool { return !sawEarlier || e.sequence > last.Erasure })
+	}
+	return nil
+}
+
+// looksLikeReport reports whether an extract has the form of a period report's, which withholds payloads on purpose.
+func (r *Result) looksLikeReport(views bool) bool { return r.Withheld > 0 && !views }
 
 // review compares the entries with the exporter's claims.
 type review struct {
 	result  Result
 	absent  absences
 	history *history
+	memory  *recollection
 	census  *census // nil unless the extract claims to be complete
 	// selected spans the unmarked entries in the selection's range, and count is their number.
 	selected Range
@@ -199,6 +256,9 @@ func (t *review) finish(end *End, views bool) (err error) {
 	out.Size = c.Size
 	out.Root = c.Root
 	out.End = end
+	if err := t.absent.proven.finish(s.Filter["workspace"], end.Shares); err != nil {
+		return err
+	}
 	out.Absent = t.absent.result()
 	t.history.end(end)
 	if err := t.history.checkClaims(); err != nil {
@@ -207,8 +267,7 @@ func (t *review) finish(end *End, views bool) (err error) {
 	if len(s.Filter) == 0 && !s.Partial && t.count != s.To-s.From {
 		return fmt.Errorf("%w: it claims to have all of the entries %d to %d, but lacks %d", ErrEntry, s.From, s.To-1, s.To-s.From-t.count)
 	}
-	isReport := out.Withheld > 0 && !views // a period report may withhold its last payloads
-	if n := len(out.Unexplained); n > 0 && !isReport {
+	if n := len(out.Unexplained); n > 0 && !out.looksLikeReport(views) {
 		last := out.Unexplained[n-1]
 		hasAllLater := len(end.Gap) == 0 && last >= t.tail
 		if hasAllLater {

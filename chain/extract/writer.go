@@ -34,9 +34,12 @@ func NewCompleteWriter(out io.Writer, info Info, complete *Complete, roots Roots
 	if complete != nil {
 		first.Format = CompleteFormat
 	}
-	if info.WithSteps {
+	switch {
+	case info.ProvesExpiry:
+		first.Format = ExpiryFormat
+	case info.WithSteps:
 		first.Format += stepsSuffix
-	} else if complete == nil && info.ErasableNames {
+	case complete == nil && info.ErasableNames:
 		first.Format = namesFormat
 	}
 	w := &Writer{withSteps: info.WithSteps, out: out, roots: roots}

@@ -60,7 +60,9 @@
  * @property {string} json  The whole entry as GET /v1/entries/SEQUENCE writes it, without "beside".
  *
  * @typedef {object} Extract  What an extract proves. docs/FORMAT.md defines the members.
- * @property {string[]} summary  The same in plain sentences. Show these to the user.
+ * @property {string[]} summary  The verdict in one line, and then what is new. Show these to the user.
+ * @property {string[]} details  Says in full what is proven, and what isn't.
+ * @property {string} memory  Store this, and pass it to the next check. It has only keys and hashes.
  * @property {boolean} trusted  False if there was no policy. Anyone could then have made up the extract.
  * @property {string} trust  The policy after the extract's steps, or "" without one. Keep it in place of the one that you passed.
  * @property {number} [key_changes]  How many of those steps have changed keys.
@@ -184,13 +186,19 @@ export class Verifier {
 	 * @param {Expect} [options.expect]
 	 * @param {Data | null} [options.previous]  An earlier extract that this one must continue.
 	 * @param {boolean} [options.allowLaterStart]  Accept an extract that claims to start after entries of the previous one.
+	 * @param {boolean} [options.allowIncomplete]  Accept an extract that is only a selection.
+	 * @param {string | null} [options.memory]  The member `memory` of the last successful check with this trust file.
 	 * @param {boolean} [options.views]  Return the entries.
-	 * @returns {(Checkpoint & Extract) | Refusal}
+	 * @returns {(Checkpoint & Extract) | Refusal}  With the code "inconclusive", a Refusal also has the member `result`.
 	 */
-	verifyExtract(extract, policy, { previous = null, views = false, allowLaterStart = false, expect = {} } = {}) {
+	verifyExtract(extract, policy, options = {}) {
+		const { previous = null, views = false, allowLaterStart = false, allowIncomplete = false, expect = {}, memory } = options;
 		const expected = JSON.stringify(expect, (_, value) => value ?? null); // an undefined member is refused, and not dropped
-		const { json, ...result } = this.#call("verifyExtract", bytes(extract), bytes(policy), bytes(previous), views, allowLaterStart, expected);
-		return result.ok ? { ...JSON.parse(json), ...result } : result;
+		const files = [extract, policy, previous].map(bytes);
+		const { json, ok, ...rest } = this.#call("verifyExtract", ...files, views, allowLaterStart, expected, allowIncomplete, memory ?? "[]");
+		if (!ok) return { ok, ...rest };
+		const result = { ...JSON.parse(json), ...rest };
+		return result.inconclusive ? { ok: false, code: "inconclusive", message: result.summary.join(" "), result } : { ok, ...result };
 	}
 
 	/**

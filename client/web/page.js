@@ -5,6 +5,7 @@ import { load } from "./exonode.js";
 const policy = document.getElementById("policy");
 const file = document.getElementById("file");
 const previousFile = document.getElementById("previous");
+const selection = document.getElementById("selection");
 const drop = document.getElementById("drop");
 const verdict = document.getElementById("verdict");
 const facts = document.getElementById("facts");
@@ -35,6 +36,14 @@ function payload(bytes) {
 	}
 }
 
+/** Verifies the chosen extract. The browser remembers each success, per trust file. */
+function verifyExtract(trust) {
+	const key = `checks with ${trust}`;
+	const r = verifier.verifyExtract(chosen, trust, { previous, allowIncomplete: selection.checked, memory: localStorage.getItem(key) });
+	if (r.ok) localStorage.setItem(key, r.memory);
+	return r;
+}
+
 function verify() {
 	if (verifier === null) return;
 	const text = policy.value.trim();
@@ -43,7 +52,11 @@ function verify() {
 		return;
 	}
 	const isReceipt = new TextDecoder().decode(chosen.subarray(0, 64)).includes("tlog-proof");
-	const r = isReceipt ? verifier.verifyReceipt(chosen, text + "\n") : verifier.verifyExtract(chosen, text + "\n", { previous });
+	const r = isReceipt ? verifier.verifyReceipt(chosen, text + "\n") : verifyExtract(text + "\n");
+	if (r.code === "inconclusive") {
+		show(r.result.summary.join("\n"), "refused", [["details", r.result.details.join(" ")]]);
+		return;
+	}
 	if (!r.ok) {
 		show(`Refused (${r.code}): ${r.message}`, "refused");
 		return;
@@ -53,7 +66,9 @@ function verify() {
 		...r.cosigned.map((c) => ["cosigned by", `${c.witness}, ${new Date(c.time * 1000).toUTCString()}`]),
 	];
 	if (!isReceipt) {
-		show(r.summary.join("\n"), "ok", [["log", r.origin], ["selection, as the exporter says", JSON.stringify(r.selection)], ...checkpoint]);
+		show(r.summary.join("\n"), "ok", [
+			["details", r.details.join(" ")], ["log", r.origin], ["selection, as the exporter says", JSON.stringify(r.selection)], ...checkpoint,
+		]);
 		return;
 	}
 	const unnamed = r.namesUnknown ? "(none in the receipt)" : "";
@@ -73,6 +88,7 @@ async function take(files) {
 }
 
 policy.addEventListener("input", verify);
+selection.addEventListener("change", verify);
 file.addEventListener("change", () => take(file.files));
 previousFile.addEventListener("change", async () => {
 	previous = (await previousFile.files[0]?.arrayBuffer()) ?? null;

@@ -176,6 +176,7 @@ func startNode(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: node NAME CLUSTER [SEED | tls CERT KEY]")
 	}
 	cfg := scriptConfig(ts, args[0], args[1])
+	cfg.EagerTallies = ts.Getenv("EXONODE_EAGER_TALLIES") != ""
 	if ts.Getenv("MANY_CUSTOMERS") != "" {
 		cfg.API.PrivateMetrics = true
 		cfg.API.WorkspaceRate = 1

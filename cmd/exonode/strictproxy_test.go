@@ -25,7 +25,7 @@ const proxyScripts = "testdata/proxy"
 var localCommands = map[string][]string{
 	"it works on files": {
 		"audit code", "audit verify", "backup verify", "cluster recover", "evidence verify", "init", "key new", "mapping list", "mapping show",
-		"policy check", "policy new", "policy schema", "receipt verify", "reset", "restore", "version",
+		"policy check", "policy new", "policy schema", "receipt verify", "reset", "restore", "trust forget", "version",
 	},
 	"it prints a script":            {"completion bash", "completion fish", "completion powershell", "completion zsh"},
 	"it runs nodes itself":          {"audit run", "audit test-binary", "dev", "serve"},

@@ -9,6 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/extract"
+	"github.com/exonode/exonode/cmd/exonode/internal/verified"
 )
 
 // TestExtractTable gives the command the table that all verifiers share, since it opens files in its own way.
@@ -22,6 +26,10 @@ func TestExtractTable(t *testing.T) {
 		Bytes                                       []byte
 		Expect                                      map[string]any
 		AllowLaterStart                             bool `json:"allow_later_start"`
+		AllowIncomplete                             bool `json:"allow_incomplete"`
+		Memory                                      []extract.Mark
+		Summary                                     []string
+		Result                                      extract.Result
 	}
 	if err := json.Unmarshal(table, &cases); err != nil || len(cases) == 0 {
 		t.Fatalf("%d cases: %v", len(cases), err)
@@ -31,7 +39,10 @@ func TestExtractTable(t *testing.T) {
 		if testing.Short() && i%7 != 0 { // package extract runs every case
 			continue
 		}
-		args := []string{"verify", fmt.Sprint("--allow-later-start=", c.AllowLaterStart)}
+		for _, name := range []string{"XDG_CONFIG_HOME", "HOME", "APPDATA"} {
+			t.Setenv(name, filepath.Join(dir, fmt.Sprint(i)))
+		}
+		args := []string{"verify", "--details", fmt.Sprint("--allow-later-start=", c.AllowLaterStart), fmt.Sprint("--allow-incomplete=", c.AllowIncomplete)}
 		for flag, content := range map[string]string{"file": c.Extract + string(c.Bytes), "trust": c.Trust, "previous": c.Previous} {
 			path := filepath.Join(dir, flag)
 			if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -44,9 +55,19 @@ func TestExtractTable(t *testing.T) {
 		for name, value := range c.Expect {
 			args = append(args, fmt.Sprintf("--expect-%s=%v", name, value))
 		}
+		for _, mark := range c.Memory {
+			memory, err := verified.Open(filepath.Join(dir, "trust"), new(checkpoint.Policy))
+			if err != nil || memory.Add(t.Context(), &mark) != nil {
+				t.Fatalf("%s: failed to store a mark: %v", c.Name, err)
+			}
+		}
+		want := min(len(c.Error), 1)
+		if c.Result.Inconclusive != nil {
+			want = 5
+		}
 		var said strings.Builder
 		status := run(t.Context(), args, nil, &said, &said)
-		if want := min(len(c.Error), 1); status != want || !strings.Contains(said.String(), c.Says) {
+		if status != want || !strings.Contains(said.String(), c.Says) || !strings.HasPrefix(said.String(), strings.Join(c.Summary, "\n")) {
 			t.Errorf("%s: status %d, want %d and %q: %s", c.Name, status, want, c.Says, &said)
 		}
 	}

@@ -162,7 +162,7 @@ export class App {
 		// With the size of the customer's previous extract, the new one also proves that the log has only grown.
 		if (input.size && !/^[1-9]\d{0,14}$/.test(String(input.size))) throw new Refusal(400, "The size must be a number.");
 		const previous = input.size ? Number(input.size) : undefined;
-		const extract = await this.#logOf(user).extract({ complete: true, steps: true, previous });
+		const extract = await this.#logOf(user).extract({ previous });
 		return new Blob([extract], { type: "application/x-ndjson" });
 	}
 }

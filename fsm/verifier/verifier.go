@@ -15,6 +15,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/chain/sweeproot"
 	"github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
@@ -165,6 +166,7 @@ type pass struct {
 	erased erased
 	// tallies is nil unless the chain has all entries from 0 on.
 	tallies *tally.Checker
+	roots   sweepRoots
 	// failed is an error that isn't the chain's fault. chain.Verify blames the entry for any error.
 	failed error
 
@@ -187,6 +189,7 @@ func newPass(o Observer, r *Result, mostIDs int) *pass {
 func (p *pass) close() {
 	p.ids.close()
 	p.erased.close()
+	p.roots.runs.close()
 }
 
 // prepare does what can be done for entries out of order.
@@ -240,6 +243,12 @@ func (p *pass) entry(e *chain.Entry) error {
 	if p.tallies != nil {
 		if err := p.tallies.Add(&e.Header, e.Record.Header); err != nil {
 			r.found(new(e.Header.Sequence), chain.PartCheck, err)
+		}
+		if err := p.roots.add(e); errors.Is(err, sweeproot.ErrFalse) {
+			r.found(new(e.Header.Sequence), chain.PartCheck, err)
+		} else if err != nil {
+			p.failed = err
+			return err
 		}
 	}
 	if p.After != nil && len(r.Problems) == 0 {

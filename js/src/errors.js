@@ -61,6 +61,8 @@ export class InvalidReceipt extends ExonodeError {
 
 export class InvalidExtract extends ExonodeError {
 	name = /** @type {const} */ ("InvalidExtract");
+	/** @type {import("../types/verify.js").Extract | undefined} */
+	result;
 }
 
 export class BatchError extends ExonodeError {

@@ -19,9 +19,6 @@ import { onAbort } from "./waiting.js";
 /** Half of the longest string that JavaScript can hold. */
 const maxText = 256 << 20;
 
-/** A complete extract may have to wait for the next tally, and the leader records at most one per minute. */
-const tallyWait = 60_000;
-
 /** The filters that may differ from those of the previous extract. */
 const periodFilters = ["time_from", "time_to", "event_time_from", "event_time_to"];
 
@@ -40,37 +37,19 @@ export function readExtract(transport, scope, options) {
 		}
 		return text;
 	};
-	return retry(transport, download, options);
+	return transport.retry(download, options);
 }
 
 /** @param {Transport} transport @param {Scope} scope @param {api.ExtractOptions} options */
 export async function* streamExtract(transport, scope, options) {
 	const request = requestOf(scope, options);
-	const download = await retry(transport, (send) => begin(send, request), options);
+	const download = await transport.retry((send) => begin(send, request), options);
 	const forget = onAbort(options.signal, () => download.exchange.close());
 	try {
 		yield* linesOf(download);
 	} finally {
 		forget();
 		options.signal?.throwIfAborted();
-	}
-}
-
-/**
- * Repeats an attempt, and allows for the wait of a complete extract.
- * @template T
- * @param {Transport} transport @param {(send: Send) => Promise<T>} attempt @param {api.ExtractOptions} options
- */
-async function retry(transport, attempt, { signal, complete, timeoutMs = transport.timeoutMs + (complete ? tallyWait : 0) }) {
-	try {
-		return await transport.retry(attempt, { signal, timeoutMs });
-	} catch (error) {
-		const mayBeHealthy = error instanceof Unavailable && !error.cause && complete && timeoutMs <= tallyWait;
-		if (mayBeHealthy) {
-			error.hint = "a healthy cluster can take a minute for a complete extract: raise timeoutMs";
-			error.message += ` (${error.hint})`;
-		}
-		throw error;
 	}
 }
 
@@ -114,8 +93,8 @@ function requestOf(scope, options) {
 	const query = queryOf(scope, options, ["complete", "steps", "previous"]);
 	const unset = filterNames.find((name) => name in options && Reflect.get(options, name) === undefined);
 	if (unset) throw new TypeError(`${unset} is undefined, so the extract would have more entries: give it a value, or omit it`);
-	if (options.complete) query.set("complete", "true");
-	if (options.steps) query.set("steps", "true");
+	if (options.complete !== undefined) query.set("complete", String(Boolean(options.complete)));
+	query.set("steps", String(Boolean(options.steps ?? true)));
 	const body = options.previous === undefined ? undefined : continueFrom(options.previous, query);
 	return { path: `/v1/extract?${query}`, body, slow: true };
 }
@@ -145,7 +124,6 @@ function continueFrom(previous, query) {
 		throw badPrevious(`the previous extract has the filter ${name}=${JSON.stringify(value)}: repeat it, or omit previous`);
 	}
 	query.set("previous_size", String(size));
-	if (String(first.format).endsWith("+steps")) query.set("steps", "true");
 	const keep = entries.filter((entry) => "sequence" in entry && !entry.explains).map((entry) => entry.sequence);
 	return erasable ? JSON.stringify({ keep }) : undefined;
 }

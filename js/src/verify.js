@@ -40,13 +40,13 @@ export async function verifyReceipt(receipt, trust) {
 
 /** @param {api.Content} extract @param {api.Content} trust @param {api.VerifyOptions} options */
 export async function verifyExtract(extract, trust, options = {}) {
-	checkNames(options, ["expect", "previous", "allowLaterStart", "views"]);
+	checkNames(options, ["expect", "previous", "allowLaterStart", "allowIncomplete", "memory", "views"]);
 	if ("expect" in options && !options.expect) throw new TypeError(`expect is ${options.expect}: give it a value, or omit it`);
 	const previous = options.previous === undefined ? null : await read(options.previous, "previous");
 	const content = await read(extract, "the extract");
 	const keys = await read(trust, "the trust file");
 	const result = (await verifier()).verifyExtract(content, keys, { ...options, previous });
-	if (!result.ok) throw Object.assign(new InvalidExtract(result.message), { code: result.code });
+	if (!result.ok) throw Object.assign(new InvalidExtract(result.message), { code: result.code, result: result.result });
 	return result;
 }
 

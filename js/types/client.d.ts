@@ -71,10 +71,11 @@ export interface WatchOptions<Kind = string> extends Omit<Filters<Kind>, "stop">
 export interface ExtractOptions<Kind = string> extends Filters<Kind>, CallOptions {
 	/**
 	 * Also proves that no event of the workspace is missing. The only other filters can then be `timeFrom` and `timeTo`.
-	 * The call may wait up to a minute for that proof. With `consistency: "stale"` it rarely waits, but may lack the last minute.
+	 * By default, the node adds that proof if it can. `true` fails without it, and `false` returns exactly the matching entries.
+	 * The extract may lack the events of the last minute, unless `timeTo` asks for them.
 	 */
 	complete?: boolean | undefined;
-	/** Also adds the changes of keys, and the log's breaks. It is implied if `previous` has them. */
+	/** `false` leaves out the changes of keys, the log's breaks, and the proofs of expiry. */
 	steps?: boolean | undefined;
 	/** An earlier extract's content, or its `size`. The new one then proves that the log has only grown since. Repeat its filters. */
 	previous?: Uint8Array | string | number | undefined;

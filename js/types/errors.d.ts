@@ -83,4 +83,6 @@ export class InvalidReceipt extends ExonodeError {
 /** The extract proves nothing with this trust file, or less than you expect. */
 export class InvalidExtract extends ExonodeError {
 	name: "InvalidExtract";
+	/** With the code "inconclusive", what the extract does prove. Don't store its `memory` or `trust`. */
+	result: import("./verify.js").Extract | undefined;
 }

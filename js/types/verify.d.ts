@@ -67,9 +67,15 @@ export interface Findings {
 
 /** What an extract proves. */
 export interface Extract extends Checkpoint, Findings {
-	/** Plain sentences that say what is proven, and what isn't. Show them to the user. */
+	/** The verdict in one line, and then what is new. Show them to the user. */
 	summary: string[];
-	/** What is missing, if anything, and up to when a workspace's log is complete. It is "" if the extract wasn't made with `complete`. */
+	/** Says in full what is proven, and what isn't. */
+	details: string[];
+	/** Store this, and pass it to the next check. It has only keys and hashes. */
+	memory: string;
+	/** Only in the `result` of an error with the code "inconclusive". */
+	inconclusive?: ("future" | "retired" | "other_log" | "workspace" | "incomplete" | "start" | "end" | "absent")[];
+	/** What is missing, if anything, and up to when a workspace's log is complete. It is "" for a selection. */
 	completeness: string;
 	/** The period from which nothing was left out, if there is one. Without `from`, it begins with the log. */
 	proven: { workspace?: string; from?: string; to: string } | null;
@@ -81,7 +87,7 @@ export interface Extract extends Checkpoint, Findings {
 	/** How many of those steps have changed keys, and the time of the last one. */
 	key_changes?: number;
 	keys_changed?: string;
-	/** If only retired keys have signed, when they were retired. The summary then begins with a warning. */
+	/** If only retired keys have signed, when they were retired. The details then begin with a warning. */
 	keys_retired?: string;
 	/** The number of entries. */
 	entries: number;
@@ -117,7 +123,11 @@ export interface Expect {
 }
 
 export interface VerifyOptions {
+	/** The member `memory` of the last successful check. With it, retired keys and a changed log are refused. */
+	memory?: string | null | undefined;
 	expect?: Expect;
+	/** Accepts an extract that is only a selection. */
+	allowIncomplete?: boolean | undefined;
 	/** Accepts an extract that claims to start after entries of the previous one. */
 	allowLaterStart?: boolean | undefined;
 	/** An earlier extract, which this one must continue. */
@@ -128,7 +138,10 @@ export interface VerifyOptions {
 /** Checks offline that an entry is in the log, or rejects with InvalidReceipt. */
 export function verifyReceipt(receipt: Content, trust: Content): Promise<Receipt>;
 
-/** Checks an extract offline, or rejects with InvalidExtract. It blocks its thread, so check a large one in a worker. */
+/**
+ * Checks an extract offline. It rejects with InvalidExtract unless the log is genuine, and nothing is missing.
+ * It blocks its thread, so check a large one in a worker.
+ */
 export function verifyExtract(extract: Content, trust: Content, options?: VerifyOptions): Promise<Extract>;
 
 /** Loads the verifier before its first use. Pass "exonode/verify.wasm" as bytes or a URL if your bundler doesn't find that file. */

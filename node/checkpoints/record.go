@@ -87,14 +87,23 @@ func (s *Service) stepOfConfirmation(ctx context.Context, view *fsm.View, note *
 }
 
 // watchSteps reads new steps until ctx ends, so that callers don't wait for old ones. A leader also notices if the keys in force
-// have no step, as after an upgrade. It runs beside Run, since reading may take long.
+// have no step, as after an upgrade. Each node deletes the keys that a step has retired. It runs beside Run, since reading
+// may take long.
 func (s *Service) watchSteps(ctx context.Context) {
+	var cleaned uint64 // the size of the newest step whose retired keys are deleted
 	for s.cfg.Find != nil && wait.For(ctx, announceEvery) {
 		view := s.cfg.View()
 		steps, err := s.Steps(ctx)
 		if err != nil {
 			s.cfg.Log.Debug("failed to read the steps; will retry", "error", err)
 			continue
+		}
+		if size := sizeOfNewest(steps); size > cleaned {
+			if err := s.deleteRetired(ctx, cleaned, steps[len(steps)-1]); err != nil {
+				s.cfg.Log.Debug("failed to delete retired keys; will retry", "error", err)
+			} else {
+				cleaned = size
+			}
 		}
 		confirmed := view.Genesis() != nil && !Unconfirmed(view) && sameVoters(Voters(view), trusted(view))
 		if !confirmed || !s.cfg.Leading() {

@@ -45,9 +45,10 @@ type replayer struct {
 	kept, every uint64
 	replay      *fsm.Replay
 	stopped     <-chan struct{} // closed when run must end
-	// tally is checkTally with the context of run. counting has the counts that it has started.
-	tally    func(*chain.Header) error
-	counting sync.WaitGroup
+	// tally and sweepRoot are checkTally and checkSweepRoot with the context of run. counting has the counts that tally has started.
+	tally     func(*chain.Header) error
+	sweepRoot func(*chain.Header, *chain.Expiry) error
+	counting  sync.WaitGroup
 	// asked has requests to save the progress. run closes each when that is done.
 	asked chan chan struct{}
 	// hurry holds a token if a caller has begun to wait.
@@ -86,6 +87,7 @@ func (p *replayer) begin(replay *fsm.Replay) {
 		return e.Envelope.Payload, err
 	}
 	replay.Tally = func(h *chain.Header) error { return p.tally(h) }
+	replay.SweepRoot = func(h *chain.Header, x *chain.Expiry) error { return p.sweepRoot(h, x) }
 	p.replay = replay
 }
 
@@ -120,6 +122,7 @@ func (p *replayer) awaitRepair(err error) bool {
 func (p *replayer) run(ctx context.Context) {
 	p.stopped = ctx.Done()
 	p.tally = func(h *chain.Header) error { return p.checkTally(ctx, h) }
+	p.sweepRoot = func(h *chain.Header, x *chain.Expiry) error { return p.checkSweepRoot(ctx, h, x) }
 	defer p.counting.Wait()
 	next := uint64(0)
 	earlier, at := p.earlier()

@@ -89,6 +89,8 @@ type Config struct {
 	Keys, Signed string
 	// FS accesses the files in both. nil means the operating system's.
 	FS atomicfile.FS
+	// DeleteEarlierKeys, if not nil, deletes the keys that this node had under an earlier ID.
+	DeleteEarlierKeys func() error
 	// MLDSA makes the node cosign with ML-DSA-44 too.
 	MLDSA bool
 	// Interval is how often a leader makes a checkpoint while the tree grows. 0 means
@@ -143,6 +145,8 @@ type Ledger struct {
 	Prefix func(ctx context.Context, size, of uint64) (chain.Hash, []chain.Hash, error)
 	// TallyRoot, if not nil, computes the root for the chain.tally.begin with a sequence.
 	TallyRoot func(ctx context.Context, begin uint64) (chain.Hash, error)
+	// CheckSweepRoot, if not nil, checks a sweep's root. If that is false, the error wraps sweeproot.ErrFalse.
+	CheckSweepRoot func(ctx context.Context, root *chain.Header, expiry *chain.Expiry) error
 }
 
 // Recent is an entry that this node has just sealed.

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/checkpoints/signing"
 	"github.com/exonode/exonode/node/ledger"
 )
@@ -186,4 +187,20 @@ func (d *Dir) forgetAside() error {
 		return nil
 	}
 	return d.repairs.update(func(state *repairState) { state.Aside = nil })
+}
+
+// DeleteKeysAside deletes the signing keys in all states that were set aside. The node has joined again under another ID,
+// and a recovery from such a state makes new keys.
+func (d *Dir) DeleteKeysAside() error {
+	states, _ := fs.Glob(os.DirFS(d.DataDir), asideDir+"/*") // the pattern is valid
+	for _, state := range states {
+		var files atomicfile.FS = atomicfile.OS{}
+		if listed := layoutChecksums(d.Path(state)); listed.Load() == nil {
+			files = listed // or else a recovery would take the keys for lost
+		}
+		if err := checkpoints.DeleteKeys(d.Path(state+"/"+KeysDir), files); err != nil {
+			return err
+		}
+	}
+	return nil
 }

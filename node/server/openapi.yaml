@@ -674,13 +674,13 @@ paths:
         - name: complete
           in: query
           description: |
-            Adds a proof that no event of `workspace` is missing. The only other filters are `time_from` and `time_to`, and the extract
-            reaches to the tallies around them. The node may send empty lines for a minute, while it waits for a tally.
-            With `consistency=stale`, the extract may lack the last minute's events instead.
+            By default, the node adds a proof that no event of `workspace` is missing, if the only other filters are `time_from` and
+            `time_to`. The extract then reaches to the tallies around them. Without `time_to`, it may lack the last minute's events.
+            `true` fails without that proof, and `false` returns exactly the matching entries.
           schema: {type: boolean}
         - name: steps
           in: query
-          description: Adds the changes of keys, and the log's restores and recoveries. The format then ends with `+steps`.
+          description: By default, an extract has the changes of keys, the log's restores and recoveries, and the proofs of expiry. `false` leaves them out.
           schema: {type: boolean}
         - name: witnessed
           in: query
@@ -691,6 +691,8 @@ paths:
           description: |
             An extract, as docs/FORMAT.md specifies it. If the node fails later, the last line is `{"error":…}`, and the connection breaks.
             The schema is that of one line.
+          headers:
+            Exonode-Complete-To: {description: 'The time up to which the extract is complete, if it proves that.', schema: {type: string, format: date-time}}
           content:
             application/x-ndjson:
               schema: {type: object}

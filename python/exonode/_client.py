@@ -330,20 +330,22 @@ class Client:
         return self._transport.retry(fetch)
 
     def extract(self, path: File, *, start: int = 0, stop: int | None = None, previous: File | None = None,
-                complete: bool = False, steps: bool = False, **filters: Filter) -> None:
-        """Writes the entries that match the filters of list to a file, with their proofs. The file appears once it is complete.
+                complete: bool | None = None, steps: bool = True, **filters: Filter) -> str | None:
+        """Writes the entries that match the filters of list to a file, with their proofs. The file appears once it is whole.
 
+        For a workspace, with no other filters than the commit times, the extract proves that no event is missing. It then
+        reaches to the tallies around that period, and may lack the events of the last minute. The result is the time up to which
+        it is complete, in RFC 3339, or None if it has no such proof.
+
+        complete: True fails without that proof, and False writes exactly the matching entries.
         previous: an earlier extract. The new one then proves that the log has only grown since. Repeat its filters.
-        complete: also prove that no event of the workspace is missing. The only other filters are the commit times. The extract
-        reaches to the tallies around them, and may wait a minute for one.
-        steps: also add the changes of keys, and the log's breaks. It is implied if previous has them.
+        steps: False leaves out the changes of keys, the log's breaks, and the proofs of expiry.
         """
         selection = _entries.selection(start, stop, self._within(filters))
-        if complete:
-            selection["complete"] = "true"
-        if steps:
-            selection["steps"] = "true"
-        _extracts.download(self._transport, path, selection, previous)
+        if complete is not None:
+            selection["complete"] = "true" if complete else "false"
+        selection["steps"] = "true" if steps else "false"
+        return _extracts.download(self._transport, path, selection, previous)
 
     def preview_erasure(self, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
         """Says what erase would do with the entries that match the filters of list."""

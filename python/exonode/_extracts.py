@@ -17,15 +17,14 @@ from ._settings import File
 from ._transport import Node, Transport, failure, read
 
 
-def download(transport: Transport, path: File, selection: Mapping[str, str], previous: File | None) -> None:
+def download(transport: Transport, path: File, selection: Mapping[str, str], previous: File | None) -> str | None:
+    """Returns the time up to which the extract is complete, if it proves that."""
     query, body = dict(selection), None
     if previous is not None:
         try:
             lines = verifier().extract_lines(Path(previous).read_bytes()) or ()
             first, *entries, end = (json.loads(line, parse_int=str) for line in lines)  # int() refuses a payload's long numbers
             query["previous_size"] = end["size"]
-            if first.get("format", "").endswith("+steps"):
-                query["steps"] = "true"
             filters = {name: value for name, value in first["selection"].get("filter", {}).items()
                        if name not in verifier().TIME_FILTERS}
         except (KeyError, ValueError, verifier().Bad):
@@ -38,22 +37,24 @@ def download(transport: Transport, path: File, selection: Mapping[str, str], pre
             keep = [int(e["sequence"]) for e in entries if "sequence" in e and "explains" not in e]
             body = json.dumps({"keep": keep}).encode()
 
-    def begin(node: Node, limit: float) -> Iterator[bytes]:
-        next(lines := _lines(node, "/v1/extract?" + urlencode(query), limit, body))
-        return lines
+    def begin(node: Node, limit: float) -> tuple[bytes, Iterator[bytes]]:
+        lines = _lines(node, "/v1/extract?" + urlencode(query), limit, body)
+        return next(lines), lines
 
     with tempfile.TemporaryDirectory(dir=Path(path).parent) as folder:
         unfinished = Path(folder, "extract")
         unfinished.touch(0o600)
         with unfinished.open("wb") as file:
-            file.writelines(transport.retry(begin))
+            complete_to, rest = transport.retry(begin)
+            file.writelines(rest)
             file.flush()
             os.fsync(file.fileno())
         os.replace(unfinished, path)
+    return complete_to.decode() or None
 
 
 def _lines(node: Node, path: str, limit: float, body: bytes | None) -> Iterator[bytes]:
-    """Yields b"" once the node has begun to answer, and then the lines. It raises an error unless they are complete."""
+    """Yields the header Exonode-Complete-To or b"", and then the lines. It raises an error unless the last one arrives."""
     begun = False
     try:
         with node.stream(limit) as connection:
@@ -63,7 +64,7 @@ def _lines(node: Node, path: str, limit: float, body: bytes | None) -> Iterator[
                     raise failure(response, read(response))
                 sock.settimeout(SILENCE)
                 begun = True
-                yield b""
+                yield response.headers.get("Exonode-Complete-To", "").encode()
                 for line in response:
                     if not line.endswith(b"\n"):
                         break

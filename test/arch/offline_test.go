@@ -16,7 +16,7 @@ var offlineNames = map[string][]string{
 		"Identity", "KeyFile", "LoadIdentity", "CreateIdentity",
 		"IncarnationFile", "LoadIncarnation", "CreateIncarnation", "NewIncarnation", "ServerID",
 	},
-	module + "node/checkpoints": {"KeepLogKey", "ReadLogKey", "Signed", "SignedTrees"},
+	module + "node/checkpoints": {"DeleteKeys", "KeepLogKey", "ReadLogKey", "Signed", "SignedTrees"},
 }
 
 // networkUses returns the imports and names with which a file could use the network. may can't reject them, since

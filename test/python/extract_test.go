@@ -3,7 +3,9 @@ package python
 import (
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,12 +28,19 @@ func TestExtracts(t *testing.T) {
 		AllowLaterStart                             bool `json:"allow_later_start"`
 		Expect                                      map[string]any
 		Result                                      any
+		AllowIncomplete                             bool `json:"allow_incomplete"`
+		Memory                                      []json.RawMessage
+		Summary                                     []string
 	}
 	if err := json.Unmarshal(table, &cases); err != nil || len(cases) == 0 {
 		t.Fatalf("%d cases: %v", len(cases), err)
 	}
-	v, dir := start(t), t.TempDir()
+	dir := t.TempDir()
+	t.Setenv("XDG_CONFIG_HOME", dir)
+	v := start(t)
+	var memory []json.RawMessage
 	run := func(extract, trust, previous string, flags ...any) answer {
+		storeMarks(t, dir, filepath.Join(dir, "--trust"), memory)
 		for flag, content := range map[string]string{"--": extract, "--trust": trust, "--previous": previous} {
 			file := filepath.Join(dir, flag)
 			if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -47,15 +56,26 @@ func TestExtracts(t *testing.T) {
 		for name, value := range c.Expect {
 			flags = append(flags, strings.TrimSuffix(fmt.Sprintf("--expect-%s=%v", name, value), "=true"))
 		}
+		memory = c.Memory
+		if c.AllowIncomplete {
+			flags = append(flags, "--allow-incomplete")
+		}
 		if c.AllowLaterStart {
 			flags = append(flags, "--allow-later-start")
 		}
 		a := run(c.Extract+string(c.Bytes), c.Trust, c.Previous, append(flags, "--json")...)
-		var got any
-		if c.Error != "" && string(a.Value) != "1" {
-			t.Errorf("%s: status %s, want 1: %s", c.Name, a.Value, a.Said)
-		} else if c.Error == "" && (json.Unmarshal([]byte(a.Said), &got) != nil || !reflect.DeepEqual(got, c.Result)) {
-			t.Errorf("%s: %s\nwant %v", c.Name, a.Said, c.Result)
+		var got map[string]any
+		_ = json.Unmarshal([]byte(a.Said), &got) // an error has no JSON
+		status := fmt.Sprint(min(len(c.Error), 1))
+		if got["inconclusive"] != nil {
+			status = "5"
+		}
+		summary := strings.Replace(fmt.Sprint(got["summary"]), "verify.py with --trust and --forget", "`exonode trust forget`", 1)
+		delete(got, "summary")
+		if string(a.Value) != status {
+			t.Errorf("%s: status %s, want %s: %s", c.Name, a.Value, status, a.Said)
+		} else if c.Error == "" && (!reflect.DeepEqual(got, c.Result) || summary != fmt.Sprint(c.Summary)) {
+			t.Errorf("%s: %s\nwant %v\n%q", c.Name, a.Said, c.Result, c.Summary)
 		}
 		if c.Error != "" && !strings.Contains(a.Said, c.Says) {
 			t.Errorf("%s: the error lacks %q: %s", c.Name, c.Says, a.Said)
@@ -69,7 +89,10 @@ func TestExtracts(t *testing.T) {
 			if trust != "" { // as UTF-16
 				trust = "\xff\xfe" + strings.Join(strings.Split(trust, ""), "\x00") + "\x00"
 			}
-			said := run(packed.String(), trust, c.Previous, flags...).Said
+			_, said, _ := strings.Cut(run(packed.String(), trust, c.Previous, append(flags, "--details")...).Said, "\n\n")
+			if c.Memory != nil || result["inconclusive"] != nil && strings.HasPrefix(c.Name, "customer: ") {
+				continue // the details don't depend on doubts
+			}
 			claimsPeriod := strings.Contains(fmt.Sprint(result["selection"]), "time_")
 			first, _, _ := strings.Cut(said, "\n")
 			if !strings.Contains(first, c.Says) {
@@ -113,6 +136,20 @@ func TestExtracts(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// storeMarks replaces the memory in a configuration directory with some marks for a trust file.
+func storeMarks(t *testing.T, config, trustFile string, marks []json.RawMessage) {
+	dir := filepath.Join(config, "exonode", "verified")
+	err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o700))
+	path := sha256.Sum256([]byte(trustFile))
+	for _, mark := range marks {
+		content := sha256.Sum256(mark)
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, fmt.Sprintf("0-%x-%x.json", path[:8], content[:8])), mark, 0o600))
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -29,8 +29,11 @@ for case in json.load(open(sys.argv[2], encoding="utf-8")):
         sys.exit(f"{case['name']}: the steps lead to\n{followed}")
     for kept in case.get("notes", []):
         note = Note(kept["note"].encode())
-        policy, retired = Policy(followed.encode()).at_time_of(note, int(kept["newest"]))
-        result = "refused" if policy.lacks(note, policy.quorum) else "retired" if retired else "current"
+        try:
+            policy, retired = Policy(followed.encode()).at_time_of(note, int(kept["newest"]))
+            result = "refused" if policy.lacks(note, policy.quorum) else "retired" if retired else "current"
+        except Bad:
+            result = "refused"
         if result != kept["result"]:
             sys.exit(f"{kept['name']}: {result}")
         results.add(result)
@@ -72,6 +75,7 @@ func TestFollowFlag(t *testing.T) {
 	} {
 		base := filepath.Join(dir, run.name)
 		args := []string{"-B", scripts + "/verify.py", base + ".jsonl", "--trust", base + ".txt", "--follow", filepath.Join(dir, run.out)}
+		args = append(args, "--allow-incomplete", "--details", "--no-memory")
 		out, err := exec.CommandContext(t.Context(), python(t), args...).CombinedOutput()
 		if (err == nil) != (run.out == "steps.txt") || !strings.Contains(string(out), run.says) {
 			t.Errorf("%+v: %v\n%s", run, err, out)

@@ -16,6 +16,9 @@ func extractSteps(t *testing.T) (steps []step) {
 		Name, Error, Says, Trust, Extract, Previous string
 		Bytes                                       []byte
 		AllowLaterStart                             bool `json:"allow_later_start"`
+		AllowIncomplete                             bool `json:"allow_incomplete"`
+		Memory                                      json.RawMessage
+		Summary                                     []string
 		Expect, Result                              map[string]any
 	}
 	if b, err := os.ReadFile("../../chain/extract/testdata/cases.json"); err != nil || json.Unmarshal(b, &cases) != nil {
@@ -23,6 +26,17 @@ func extractSteps(t *testing.T) (steps []step) {
 	}
 	for _, c := range cases {
 		check := func(t *testing.T, r *result) {
+			if inconclusive := c.Result["inconclusive"] != nil; c.Error == "" && r.Extract["ok"] == inconclusive {
+				t.Errorf("ok is %v, with the doubts %v", r.Extract["ok"], c.Result["inconclusive"])
+			}
+			if r.Extract["code"] == "inconclusive" {
+				r.Extract, _ = r.Extract["result"].(map[string]any)
+			} else if c.Error == "" && fmt.Sprint(r.Extract["summary"]) != fmt.Sprint(c.Summary) {
+				t.Errorf("the summary is %q", r.Extract["summary"])
+			}
+			if mark, ok := c.Result["mark"].(map[string]any); ok && !strings.Contains(fmt.Sprint(r.Extract["memory"]), mark["root"].(string)) {
+				t.Errorf("the memory lacks the new mark: %v", r.Extract["memory"])
+			}
 			want := map[string]any{"ok": false, "code": c.Error}
 			if c.Error == "" {
 				want = c.Result
@@ -31,8 +45,8 @@ func extractSteps(t *testing.T) (steps []step) {
 				}
 			}
 			said := r.Extract["message"]
-			if summary, ok := r.Extract["summary"].([]any); ok {
-				said = summary[0]
+			if details, ok := r.Extract["details"].([]any); ok {
+				said = details[0]
 			}
 			if !strings.Contains(fmt.Sprint(said), c.Says) {
 				t.Errorf("%q lacks %q", said, c.Says)
@@ -45,7 +59,7 @@ func extractSteps(t *testing.T) (steps []step) {
 		}
 		steps = append(steps, step{
 			name: c.Name, Op: "extract", Data: append([]byte(c.Extract), c.Bytes...), Policy: c.Trust, Previous: c.Previous,
-			Expect: c.Expect, AllowLaterStart: c.AllowLaterStart, check: check,
+			Expect: c.Expect, AllowLaterStart: c.AllowLaterStart, AllowIncomplete: c.AllowIncomplete, Memory: string(c.Memory), check: check,
 		})
 	}
 	for name, value := range map[string]any{"workspace": nil, "complete": "yes", "intact": "yes", "to": "June", "until": "2023-01-01"} {

@@ -13,7 +13,8 @@ func nameSteps() (steps []step) {
 			continue
 		}
 		check := func(t *testing.T, r *result) {
-			if ok := r.OK || r.Extract["ok"] == true; ok != c.Valid {
+			// These extracts are selections, and some lack a payload.
+			if ok := r.OK || r.Extract["ok"] == true || r.Extract["code"] == "inconclusive"; ok != c.Valid {
 				t.Errorf("want ok to be %t: %+v", c.Valid, r)
 			}
 			if c.Sort != forgednames.Receipt || !c.Valid {

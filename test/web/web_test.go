@@ -87,6 +87,8 @@ type step struct {
 	Previous        string         `json:"previous,omitempty"`
 	Expect          map[string]any `json:"expect,omitempty"`
 	AllowLaterStart bool           `json:"allowLaterStart,omitempty"`
+	AllowIncomplete bool           `json:"allowIncomplete,omitempty"`
+	Memory          string         `json:"memory,omitempty"`
 
 	name  string
 	check func(t *testing.T, r *result)
@@ -336,9 +338,10 @@ func TestChromium(t *testing.T) {
 			t.Errorf("the page showed %q, then %q", r.Genuine, r.Refused)
 		}
 	}})
-	first := extractSteps(t)[0]
+	extracts := extractSteps(t)
+	first := extracts[slices.IndexFunc(extracts, func(s step) bool { return s.name == "customer: a proven expiry" })]
 	steps = append(steps, step{name: "the page with an extract", Op: "page", Data: first.Data, Policy: first.Policy, check: func(t *testing.T, r *result) {
-		if !strings.Contains(r.Genuine, "3 entries. Each is genuine") || !strings.Contains(r.Genuine, "Only an unbroken range") || !strings.Contains(r.Refused, "Refused (") {
+		if !strings.Contains(r.Genuine, "The log of acme is genuine and complete") || !strings.Contains(r.Genuine, "still trust a quorum") || !strings.Contains(r.Refused, "Refused (") {
 			t.Errorf("the page showed %q, then %q", r.Genuine, r.Refused)
 		}
 	}})

@@ -6,16 +6,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"syscall/js"
 	"time"
 
 	"github.com/exonode/exonode/chain/extract"
 )
 
-// verifyExtract(extract, policy, previous, views, allowLaterStart, expect); policy and previous may be null, and expect is JSON.
+// verifyExtract(extract, policy, previous, views, allowLaterStart, expect, allowIncomplete, memory); policy and previous may
+// be null, and expect and memory are JSON.
 // The result is JSON in the member "json".
 func verifyExtract(args []js.Value) (_ map[string]any, err error) {
-	opts := extract.Options{AllowLaterStart: args[4].Truthy()}
+	opts := extract.Options{AllowLaterStart: args[4].Truthy(), AllowIncomplete: args[6].Truthy()}
+	if opts.Memory, err = parseMemory(args[7].String()); err != nil {
+		return nil, fmt.Errorf("%w memory: %w", errArgument, err)
+	}
 	if opts.Expect, err = parseExpect(args[5].String()); err != nil {
 		return nil, fmt.Errorf("%w expect: %w", errArgument, err)
 	}
@@ -53,15 +59,45 @@ func verifyExtract(args []js.Value) (_ map[string]any, err error) {
 	text, err := json.Marshal(struct {
 		*extract.Result
 		Summary      []string `json:"summary"`
+		Details      []string `json:"details"`
 		Completeness string   `json:"completeness"`
-	}{r, r.Summary(), r.Completeness()})
+	}{r, inOwnWords(r.Summary()), r.Details(), r.Completeness()})
 	out["json"] = string(text)
 	out["cosigned"] = verified(r.End.Note, &r.By)["cosigned"]
+	if r.Mark != nil {
+		opts.Memory = append(opts.Memory, *r.Mark)
+	}
+	memory, _ := json.Marshal(opts.Memory) // strings, numbers and hashes always encode
+	out["memory"] = string(memory)
 	out["trust"] = ""
-	if r.Trusted {
+	if r.Trusted && !slices.Contains(r.Inconclusive, extract.Future) {
 		out["trust"] = r.Followed.String()
 	}
 	return out, err
+}
+
+// inOwnWords replaces the command's flags in some lines with the options of JavaScript.
+func inOwnWords(lines []string) []string {
+	options := strings.NewReplacer("--allow-incomplete", "allowIncomplete", "--expect-", "expect.",
+		"run `exonode trust forget`", "drop the memory of those checks")
+	for i := range lines {
+		lines[i] = options.Replace(lines[i])
+	}
+	return lines
+}
+
+// parseMemory returns a list that isn't nil.
+func parseMemory(text string) ([]extract.Mark, error) {
+	marks := []extract.Mark{}
+	if err := json.Unmarshal([]byte(text), &marks); err != nil {
+		return nil, err
+	}
+	for i := range marks {
+		if err := marks[i].Check(); err != nil {
+			return nil, err
+		}
+	}
+	return marks, nil
 }
 
 // parseExpect refuses unknown and empty members, so that a slip doesn't turn a check off.

@@ -60,6 +60,7 @@ var codes = []struct {
 	{extract.ErrFormat, "format"},
 	{extract.ErrEntry, "entry"},
 	{extract.ErrPrevious, "previous"},
+	{extract.ErrMemory, "memory"},
 	{extract.ErrExpected, "expected"},
 	{follow.ErrStale, "stale"},
 	{follow.ErrOrigin, "origin"},

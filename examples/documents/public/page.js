@@ -153,12 +153,15 @@ async function verify() {
 async function verdictOn(extract, trust, previous) {
 	/** @type {typeof import("exonode/verify")} */
 	const { verifyExtract, InvalidExtract } = await import(`${location.origin}/exonode/src/verify.js`);
-	// Without this, another customer's extract would pass, and so would one that is over an hour old, or lacks events or their content.
+	// Without this, an extract that is over an hour old would pass, and so would content that has expired too early.
 	const expect = { workspace: overview.workspace, to: new Date(Date.now() - 3_600_000), kept: "13 months" };
+	// With the memory of the last check, retired keys and a changed log are refused.
+	const key = `checks with ${await trust.text()}`;
 	try {
 		// This blocks the page. For more than a few thousand entries, call it in a Web Worker.
-		const { completeness, summary } = await verifyExtract(extract, trust, { expect, previous });
-		return { good: true, text: `Verified.\n${completeness}`, findings: summary.filter((line) => line !== completeness) };
+		const { summary, memory } = await verifyExtract(extract, trust, { expect, previous, memory: localStorage.getItem(key) });
+		localStorage.setItem(key, memory);
+		return { good: true, text: `Verified.\n${summary[0]}`, findings: summary.slice(1) };
 	} catch (error) {
 		if (!(error instanceof InvalidExtract)) throw error;
 		return { good: false, text: `Not verified.\n${error.message}`, findings: [] };

@@ -74,27 +74,38 @@ func (c *Counter) Root(ctx context.Context, begin uint64) (chain.Hash, error) {
 	return tree.Root(), nil
 }
 
+// Workspaces returns those that have one of the first size entries.
+func (c *Counter) Workspaces(ctx context.Context, size uint64) ([]string, error) {
+	at, err := c.count(ctx, size)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Collect(maps.Keys(at.counts)), nil
+}
+
 // Prepare counts the whole strides among the first size entries. A node calls it after its start, so that its next tally
 // has little left to count: checkpoints wait for that.
 func (c *Counter) Prepare(ctx context.Context, size uint64) error {
-	if size < stride {
-		return nil
-	}
-	if err := c.voting.enter(ctx); err != nil {
+	if end := size - size%stride; c.nearest(size).size < end {
+		_, err := c.count(ctx, end)
 		return err
+	}
+	return nil
+}
+
+// count returns the counts of the first size entries, and keeps them for the next caller.
+func (c *Counter) count(ctx context.Context, size uint64) (at *counted, err error) {
+	if err := c.voting.enter(ctx); err != nil {
+		return nil, err
 	}
 	defer c.voting.leave()
 	index := c.Index(ctx)
-	end := size - size%stride
-	for at := c.nearest(size); at.size < end; {
-		next, err := at.towards(index, end)
-		if err != nil {
-			return err
+	for at = c.nearest(size); at.size != size; c.keep(&c.voting, at) {
+		if at, err = at.towards(index, size); err != nil {
+			return nil, err
 		}
-		c.keep(&c.voting, next)
-		at = next
 	}
-	return nil
+	return at, nil
 }
 
 func (c *Counter) tree(ctx context.Context, l *lane, begin uint64) (*tally.Tree, error) {

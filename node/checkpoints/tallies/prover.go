@@ -22,6 +22,10 @@ const (
 	skew = 5 * time.Second
 	// pollEvery is how often a waiting extract looks for a new tally.
 	pollEvery = 20 * time.Millisecond
+	// optionalWait is how long an extract that can do without tallies waits for one that the leader may record at once.
+	// staleWait replaces it for a stale read, which may come because there is no leader.
+	optionalWait = 10 * time.Second
+	staleWait    = 2 * time.Second
 )
 
 // Chain is what a Prover reads. It must be safe for concurrent use.
@@ -37,6 +41,8 @@ type Prover struct {
 	Now     func() time.Time
 	// Ask passes a request to the leader's Recorder, if it can.
 	Ask func(context.Context, Request)
+	// Eager is as in RecorderConfig.
+	Eager bool
 }
 
 // entry is a chain.tally.
@@ -46,7 +52,43 @@ type entry struct {
 }
 
 // Around returns the tallies around a period, as nodeapi.Tallies describes. It waits for a new one until ctx ends.
-func (p *Prover) Around(ctx context.Context, q nodeapi.TallyQuery) (b nodeapi.Bounds, _ error) {
+func (p *Prover) Around(ctx context.Context, q nodeapi.TallyQuery) (nodeapi.Bounds, error) {
+	if !q.Optional {
+		return p.around(ctx, q)
+	}
+	limited := ctx
+	if !p.awaitsLimit(q) {
+		patience := optionalWait
+		if q.Size == 0 {
+			patience = staleWait
+		}
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
+	}
+	b, err := p.around(limited, q)
+	if err != nil { // the extract's own reads meet a lasting error again
+		return nodeapi.Bounds{}, ctx.Err()
+	}
+	return b, nil
+}
+
+// awaitsLimit reports whether a query names a time after the newest tally, and that tally is too young for another.
+func (p *Prover) awaitsLimit(q nodeapi.TallyQuery) bool {
+	progress := p.Chain.View().Gates().Tallied()
+	isLater := func(t int64) bool { return progress.Time < t && t <= p.Now().Add(skew).UnixNano() }
+	return p.pause(progress) > 0 && (isLater(q.From) || isLater(q.To))
+}
+
+// pause returns for how long the leader will record no further tally.
+func (p *Prover) pause(progress tally.Progress) time.Duration {
+	if p.Eager || !progress.Recorded {
+		return 0
+	}
+	return max(time.Unix(0, progress.Time).Add(shortestGap).Sub(p.Now()), 0)
+}
+
+func (p *Prover) around(ctx context.Context, q nodeapi.TallyQuery) (b nodeapi.Bounds, _ error) {
 	now := p.Now()
 	soon := now.Add(skew).UnixNano()
 	if q.From > soon {
@@ -69,6 +111,9 @@ func (p *Prover) Around(ctx context.Context, q nodeapi.TallyQuery) (b nodeapi.Bo
 			return b, err
 		}
 	}
+	if b.Stale, err = p.isStale(ctx, q, end); err != nil {
+		return b, err
+	}
 	b.Current = end.sequence
 	if end.epoch != newest.epoch {
 		b.Current = newest.sequence
@@ -80,18 +125,21 @@ func (p *Prover) Around(ctx context.Context, q nodeapi.TallyQuery) (b nodeapi.Bo
 	return b, err
 }
 
-// await returns the newest tally, once that is of this epoch, reaches a time, and suffices for a query.
+// await returns the newest tally, once that is of this epoch, reaches a time, and is the best that a query can get
+// without waiting for the leader's limit.
 func (p *Prover) await(ctx context.Context, q nodeapi.TallyQuery, reach int64) (*entry, error) {
 	for ctx.Err() == nil {
 		view := p.Chain.View()
 		size := view.Head().Size
 		progress := view.Gates().Tallied()
-		if progress.Recorded && progress.Time >= reach {
+		pause := p.pause(progress)
+		reaches := progress.Recorded && progress.Time >= reach
+		if reaches {
 			newest, err := p.find(ctx, chain.Filter{}, progress.Size, size, false)
 			if err != nil {
 				return nil, err
 			}
-			if ok, err := p.suffices(ctx, q, newest); ok || err != nil {
+			if ok, err := p.suffices(ctx, q, newest, pause > 0); ok || err != nil {
 				return newest, err
 			}
 		}
@@ -103,22 +151,41 @@ func (p *Prover) await(ctx context.Context, q nodeapi.TallyQuery, reach int64) (
 				return nil, err
 			}
 		}
+		if reaches && pause > 0 {
+			return nil, notCounted(q.Workspace, pause)
+		}
 		p.awaitChange(ctx, progress)
 	}
 	return nil, ctx.Err()
 }
 
-// suffices reports whether a tally has a leaf for a query's workspace, and counts the entries that the caller expects.
-func (p *Prover) suffices(ctx context.Context, q nodeapi.TallyQuery, e *entry) (bool, error) {
+// suffices reports whether a tally has a leaf for a query's workspace, and counts the entries that the caller would like.
+// If it is the last for now, it may lack some.
+func (p *Prover) suffices(ctx context.Context, q nodeapi.TallyQuery, e *entry, lastForNow bool) (bool, error) {
 	b, err := p.bound(ctx, q.Workspace, e)
-	if b == nil {
-		return false, err
+	if b == nil || lastForNow {
+		return b != nil, err
 	}
+	stale, err := p.isStale(ctx, q, e)
+	return !stale, err
+}
+
+// isStale reports whether a tally lacks entries that a query would like.
+func (p *Prover) isStale(ctx context.Context, q nodeapi.TallyQuery, e *entry) (bool, error) {
 	if q.To != 0 || q.Size <= e.Size {
-		return true, nil
+		return false, nil
 	}
 	newer, err := p.first(ctx, chain.Filter{Workspace: q.Workspace}, e.Size, q.Size, false)
-	return newer == nil, err
+	return newer != nil, err
+}
+
+// notCounted is the error for a workspace that the newest tally lacks, while the next one is a pause away.
+func notCounted(workspace string, pause time.Duration) error {
+	return &api.Error{
+		Code: api.NotFinal, Field: "complete", RetryAfterMillis: 1000,
+		Message: fmt.Sprintf("no tally has counted the workspace %s yet: the leader records at most one per minute", workspace),
+		Hint:    fmt.Sprintf("retry in %v", pause.Truncate(time.Second)+time.Second),
+	}
 }
 
 func impossible(why error) error {
@@ -216,7 +283,7 @@ func (p *Prover) bound(ctx context.Context, workspace string, e *entry) (*nodeap
 	if !ok {
 		return nil, nil
 	}
-	return &nodeapi.Bound{Sequence: e.sequence, Size: e.Size, Proof: proof}, nil
+	return &nodeapi.Bound{Sequence: e.sequence, Size: e.Size, Time: e.Time, Proof: proof}, nil
 }
 
 // find is like first, among the tallies.

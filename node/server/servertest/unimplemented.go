@@ -3,6 +3,7 @@ package servertest
 import (
 	"context"
 	"crypto/x509"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -53,8 +54,16 @@ func (*Node) Outlines(_ context.Context, _, _ uint64, _ func(*seek.Outline)) err
 }
 
 // TalliesAround implements nodeapi.Tallies.
-func (*Node) TalliesAround(context.Context, nodeapi.TallyQuery) (nodeapi.Bounds, error) {
+func (*Node) TalliesAround(_ context.Context, q nodeapi.TallyQuery) (nodeapi.Bounds, error) {
+	if q.Optional {
+		return nodeapi.Bounds{}, nil
+	}
 	return nodeapi.Bounds{}, errUnimplemented()
+}
+
+// ProveExpiry implements nodeapi.Tallies. No sweep has a root.
+func (*Node) ProveExpiry(context.Context, string, time.Duration) (nodeapi.ExpiryProof, error) {
+	return nodeapi.ExpiryProof{}, nil
 }
 
 // KeySteps implements nodeapi.KeySteps. The keys never change.

@@ -3,12 +3,11 @@ production
 refund first
 refund may --workspace acme
 run 'trust export'
-run 'acme --steps --out may.jsonl'
+run 'acme --out may.jsonl'
 run 'jq -c'
 says note-may
+says 'The log of acme is genuine and complete up to'
 if grep -q note-first may.jsonl; then die "the extract has another workspace's event"; fi
-run '--out whole.jsonl'
-says 'This extract is complete'
 refund june --workspace acme
 run '--out june.jsonl'
 says 'has only grown'

@@ -30,7 +30,8 @@ export async function drive(exonode, wasm, base) {
 			results.push(plain(verifier.verifyReceipt(decode(step.data), step.policy)));
 			break;
 		case "extract": {
-			const options = { previous: step.previous, views: true, expect: step.expect, allowLaterStart: step.allowLaterStart };
+			const { previous, expect, allowLaterStart, allowIncomplete, memory } = step;
+			const options = { previous, views: true, expect, allowLaterStart, allowIncomplete, memory };
 			results.push({ extract: verifier.verifyExtract(decode(step.data), step.policy ? utf16(step.policy) : null, options) });
 			break;
 		}

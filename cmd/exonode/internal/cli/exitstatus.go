@@ -23,8 +23,8 @@ var ExitStatuses = []struct {
 	{ExitFatal, "A node's store failed, and the node stopped at once."},
 	{ExitPending, "The result needs attention. Either some nodes are missing or not done (backup,\n" +
 		"cluster, debug, redact), or there are warnings (check, status)."},
-	{ExitIncomplete, "The result is inconclusive. An audit found nothing wrong, but could not examine\n" +
-		"everything, or a chaos run or test proved nothing."},
+	{ExitIncomplete, "The result is inconclusive. An extract or an audit has nothing wrong, but may lack\n" +
+		"something, or a chaos run or test proved nothing."},
 	{125, "exec: the command succeeded, but its outcome could not be recorded."},
 	{126, "exec: the command was not run, for example because it was denied."},
 	{127, "exec: the command was not found."},

@@ -39,7 +39,7 @@ var FlagGroups = map[string][]FlagGroup{
 	"tail": {commonFlags("kind workspace last after resume"), filterGroup()},
 	"verify": {
 		commonFlags("trust file data-dir checkpoint full-coverage"),
-		flagGroup("Extracts", "previous expect-workspace expect-complete expect-from expect-to expect-kept allow-later-start"),
+		flagGroup("Extracts", "details no-memory allow-incomplete previous expect-workspace expect-complete expect-from expect-to expect-kept allow-later-start"),
 	},
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/audit"
 	clustercommands "github.com/exonode/exonode/cmd/exonode/internal/cli/cluster"
+	eventcommands "github.com/exonode/exonode/cmd/exonode/internal/cli/events"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/govern"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/nodes"
 )
@@ -25,7 +26,7 @@ func (s *story) newApp(stdout, stderr io.Writer) *cli.App {
 	a := &cli.App{
 		Printer: cli.Printer{Stdout: stdout, Stderr: stderr},
 		Stdin:   strings.NewReader(""), Version: "test",
-		Groups: []cli.Group{nodes.Group, audit.Group, clustercommands.Group, govern.Group},
+		Groups: []cli.Group{nodes.Group, audit.Group, clustercommands.Group, govern.Group, eventcommands.Group},
 	}
 	a.Groups[0].Commands = func(a *cli.App) []*cobra.Command {
 		commands := nodes.Group.Commands(a)

@@ -25,14 +25,17 @@ type customer struct {
 	account account
 	// months counts the extracts, each of which has one more event.
 	months int
-	// keyChanges is the number in the newest verdict.
-	keyChanges int
+	// newest is the last verdict.
+	newest verdict
+	// refused counts the forgeries, by what they lacked.
+	refused map[string]int
 }
 
 // verdict is the part of `exonode verify -o json` and `exonode receipt verify -o json` that the customer reads.
 type verdict struct {
 	Trusted     bool
 	Entries     int
+	Expired     int
 	KeyChanges  int    `json:"key_changes"`
 	KeysRetired string `json:"keys_retired"`
 }
@@ -45,6 +48,7 @@ func (c *customer) extract(month int) string { return c.in(fmt.Sprintf("customer
 func (c *customer) begin() {
 	founder := c.staff.able(administrator)
 	c.account.name = customerName
+	c.refused = make(map[string]int)
 	file := c.newFile(customerName)
 	c.run(founder, "grant", "add", customerName, "reader", "--scope", "workspace="+customerName)
 	c.run(founder, "token", "issue", customerName, "--out", file)
@@ -84,18 +88,18 @@ func (c *customer) verify(args ...string) (v verdict) {
 
 func (c *customer) checkMonth() {
 	file := c.extract(c.months)
-	export := []string{"export", "--workspace", customerName, "--complete", "--steps", "--out", file}
-	verify := []string{"verify", "--file", file, "--trust", c.firstTrust(), "--expect-workspace", customerName, "--expect-complete"}
-	if c.months > 1 {
-		export = append(export, "--previous", c.extract(c.months-1))
-		verify = append(verify, "--previous", c.extract(c.months-1))
+	c.ask("export", "--workspace", customerName, "--out", file)
+	for _, secret := range append([]string{"lawsuit"}, neighbours...) {
+		if bytes.Contains(sure(os.ReadFile(file)), []byte(secret)) {
+			failf("in month %d, the customer's extract has the word %s", c.months, secret)
+		}
 	}
-	c.ask(export...)
-	v := c.verify(verify...)
+	c.checkForgeries()
+	v := c.verify("verify", "--file", file, "--trust", c.firstTrust())
 	if !v.Trusted || v.KeysRetired != "" || v.Entries != c.months {
 		failf("in month %d, the customer's verdict is %+v", c.months, v)
 	}
-	c.keyChanges = v.KeyChanges
+	c.newest = v
 	for _, step := range stepsIn(file) {
 		if len(step) > mostStepBytes {
 			failf("a step has %d bytes:\n%s", len(step), step)
@@ -125,10 +129,13 @@ func (c *customer) end() {
 			failf("the key %s has never changed under the customer", key)
 		}
 	}
-	if c.keyChanges == 0 {
+	if c.expires && c.newest.Expired == 0 {
+		failf("no check of the customer has met an expiry")
+	}
+	if c.newest.KeyChanges == 0 {
 		failf("no check of the customer has met a change of keys")
 	}
-	for _, command := range [][]string{{"verify", "--file", c.extract(1)}, {"receipt", "verify", c.firstReceipt()}} {
+	for _, command := range [][]string{{"verify", "--file", c.extract(1), "--expect-to", "2000-01-01"}, {"receipt", "verify", c.firstReceipt()}} {
 		if v := c.verify(append(command, "--trust", followed)...); v.KeysRetired == "" {
 			failf("`exonode %s` doesn't say that only retired keys have signed", strings.Join(command, " "))
 		}
@@ -139,7 +146,8 @@ func (c *customer) end() {
 		largest = max(largest, len(step))
 	}
 	c.note("the customer's %d checks have passed; the last had %d steps, with %d changes of keys and at most %d bytes each",
-		c.months, len(steps), c.keyChanges, largest)
+		c.months, len(steps), c.newest.KeyChanges, largest)
+	c.note("the last check has proven %d expiries; the forgeries that were refused lacked these: %v", c.newest.Expired, c.refused)
 }
 
 // keysIn returns the current keys of a trust file.

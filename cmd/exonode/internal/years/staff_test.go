@@ -100,7 +100,11 @@ func (s *staff) writePolicy() string {
 			names = append(names, p.name)
 		}
 	}
-	write(s.in("policy.yaml"), fmt.Appendf(nil, policyText, strings.Join(names, ", "), refundApprovals))
+	text := fmt.Appendf(nil, policyText, strings.Join(names, ", "), refundApprovals)
+	if s.expires {
+		text = append(text, retentionText...)
+	}
+	write(s.in("policy.yaml"), text)
 	return s.in("policy.yaml")
 }
 

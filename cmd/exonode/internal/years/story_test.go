@@ -55,6 +55,8 @@ type plot struct {
 	operator func(*story) operator
 	// hidden is a sort of warning that the operator doesn't get to see, or "".
 	hidden string
+	// expires is set if the customers' payloads expire, and are sometimes held.
+	expires bool
 }
 
 // story has what all parts share.
@@ -101,7 +103,7 @@ func newStory(t *testing.T, p plot) *story {
 	s.events = &events{story: s}
 	s.operator = p.operator(s)
 	s.parts = []part{
-		s.cluster, s.certificates, &customer{story: s}, s.staff, s.events,
+		s.cluster, s.certificates, &retention{story: s}, &customer{story: s}, s.staff, s.events,
 		&jobs{story: s}, s.services, s.wires,
 		&rotations{story: s}, s.turnover, &refunds{story: s}, &replacements{story: s}, &backup{story: s},
 		s.operator, s.amendments,
@@ -135,7 +137,8 @@ func (s *story) tell() (err error) {
 
 func (s *story) nextWeek() {
 	s.weeks++
-	s.ahead.Store(int64(s.weeks) * int64(week))
+	// A longer jump would pause expiry, and real time passes too.
+	s.ahead.Store(int64(s.weeks) * int64(week-10*time.Minute))
 	for _, p := range s.parts {
 		if !s.over {
 			p.week()

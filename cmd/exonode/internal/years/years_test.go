@@ -22,6 +22,10 @@ const negligentYears = 3
 
 func TestMain(m *testing.M) {
 	_ = os.Setenv("EXONODE_CONFIG", os.DevNull) // commands in this process must not read the user's settings
+	config, err := os.MkdirTemp("", "years")    // for what the customers' checks remember
+	must(err)
+	defer os.RemoveAll(config)
+	_ = os.Setenv("XDG_CONFIG_HOME", config)
 	m.Run()
 }
 
@@ -34,7 +38,7 @@ func needSeed(t *testing.T) {
 // TestAttentive checks that an operator who follows the status suffers no harm, and that nothing grows without need.
 func TestAttentive(t *testing.T) {
 	needSeed(t)
-	s := newStory(t, plot{seed: *seed, years: *length, operator: newAttentive})
+	s := newStory(t, plot{seed: *seed, years: *length, operator: newAttentive, expires: true})
 	s.parts = append(s.parts, &growth{story: s})
 	if err := s.tell(); err != nil {
 		t.Fatal(err)

@@ -4,27 +4,23 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
-	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
 
-// A complete extract may have to wait a minute for its tally, which is longer than clients and proxies wait for a first
-// byte. So it waits only briefly before it responds, and then sends empty lines.
-const (
-	tallyWaitBefore = time.Second
-	tallyWaitAfter  = 3 * time.Minute
-)
+// completeToHeader says up to when a complete extract reaches.
+const completeToHeader = "Exonode-Complete-To"
 
-// prepareComplete refuses a selection that tallies can't prove complete. The extract must have the workspace's entries
-// below size, unless its period ends earlier.
-func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size uint64) error {
+// unprovable returns the error for a selection that tallies can't prove complete, or nil.
+func (x *extraction) unprovable(v visibility.Visibility, ranged bool) error {
 	f := &x.search.Filter
 	refuse := func(code api.Code, what, hint string) error {
 		return &api.Error{Code: code, Message: what + " can't be proven complete", Hint: hint + ", or ask for an ordinary extract"}
@@ -46,34 +42,39 @@ func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size 
 		what := fmt.Sprintf("%s may read only some entries of the workspace %s, so the extract", v.Principal(), f.Workspace)
 		return refuse(api.Unauthorized, what, "use a reader of all its kinds and sources")
 	}
-	x.awaited = &nodeapi.TallyQuery{Workspace: f.Workspace, From: f.TimeFrom, To: f.TimeTo, Size: size}
 	return nil
 }
 
-// awaitTallies makes the extract reach from one tally to another. If the error is api.NotFinal, it may be called again.
-func (x *extraction) awaitTallies(ctx context.Context, limit time.Duration) error {
+// awaitTallies makes the extract reach from one tally to another, unless that is optional and there are none.
+func (x *extraction) awaitTallies(ctx context.Context, header http.Header) error {
 	if x.awaited == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, x.Timeout)
 	defer cancel()
 	bounds, err := x.Tallies.TalliesAround(ctx, *x.awaited)
 	if err != nil {
 		return err
 	}
+	if bounds.End == nil {
+		x.doubts.AddHints("this extract has no proof that it is complete; if its workspace is new, download it again in a minute")
+		return nil
+	}
+	end := entryjson.Time(bounds.End.Time)
+	header.Set(completeToHeader, end)
+	if bounds.Stale {
+		x.doubts.AddHints("this extract ends at the newest tally, at " + end + ", and lacks later events; to get them, download it again in a minute")
+	}
 	workspace := x.awaited.Workspace
-	x.awaited = nil
 	x.search.Filter = chain.Filter{Workspace: workspace}
 	x.info.Selection = extract.Selection{To: bounds.End.Size, Filter: map[string]string{"workspace": workspace}}
 	x.complete = &extract.Complete{End: countOf(bounds.End)}
-	x.tallyEntries = []uint64{bounds.End.Sequence, bounds.Current}
+	x.explanations.addPublic(bounds.End.Sequence)
+	x.explanations.addPublic(bounds.Current)
 	if start := bounds.Start; start != nil {
 		x.info.Selection.From = start.Size
 		x.complete.Start = new(countOf(start))
-		x.tallyEntries = append(x.tallyEntries, start.Sequence)
-	}
-	for _, seq := range x.tallyEntries {
-		x.explanations.add(seq)
+		x.explanations.addPublic(start.Sequence)
 	}
 	return nil
 }

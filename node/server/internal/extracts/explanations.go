@@ -16,7 +16,11 @@ import (
 type explanations struct {
 	reader     *guarded.Reader
 	redactions nodeapi.Redactions
+	// shares is nil unless the extract proves expiry with them.
+	shares *shares
 
+	// public has the tallies and the roots of sweeps, which every caller may have.
+	public  []uint64
 	waiting sequenceHeap
 	newest  uint64
 	// known has the sweeps and losses that were added. One of them explains many payloads.
@@ -26,6 +30,13 @@ type explanations struct {
 func (x *explanations) add(seq uint64) {
 	heap.Push(&x.waiting, seq)
 	x.newest = max(x.newest, seq)
+}
+
+func (x *explanations) addPublic(seq uint64) {
+	if !slices.Contains(x.public, seq) {
+		x.public = append(x.public, seq)
+		x.add(seq)
+	}
 }
 
 // find adds the entries that explain why a record lacks its payload.
@@ -51,15 +62,25 @@ func (x *explanations) look(ctx context.Context, r *chain.Record) (found bool, e
 		found = true
 		x.add(redaction)
 	}
-	if loss := x.reader.LostBy(r); loss != 0 {
-		if x.isNew(loss) {
-			x.add(loss)
-		}
-		return true, nil
+	loss := x.reader.LostBy(r)
+	if loss != 0 && x.isNew(loss) {
+		x.add(loss)
 	}
 	e, _, err := chain.ErasableOf(r)
 	if found || err != nil {
 		return found, err
+	}
+	if x.shares != nil { // such an extract omits losses, so a lost payload is explained only once it has expired
+		root, err := x.shares.explain(ctx, e, x.reader.View().Expiry())
+		if root != 0 {
+			x.addPublic(root)
+		}
+		if root != 0 || err != nil {
+			return true, err
+		}
+	}
+	if loss != 0 {
+		return true, nil
 	}
 	for _, sweep := range slices.Backward(x.reader.View().Expiry().Sweeps()) {
 		if sweep.Covers(e) {

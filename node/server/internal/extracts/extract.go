@@ -45,10 +45,9 @@ type extraction struct {
 	nameless []uint64
 	// witnessed is set if outside witnesses must have cosigned the checkpoint.
 	witnessed bool
-	// awaited is set while a complete extract lacks its tallies. complete and tallyEntries are set afterwards.
-	awaited      *nodeapi.TallyQuery
-	complete     *extract.Complete
-	tallyEntries []uint64
+	// awaited is set if the extract should be complete. complete is set once it has its tallies.
+	awaited  *nodeapi.TallyQuery
+	complete *extract.Complete
 
 	checked      time.Time // the last check of the caller's rights
 	final        nodeapi.Checkpoint
@@ -68,7 +67,7 @@ func (s *Service) Serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if r.Method != http.MethodHead {
-		if err := x.awaitTallies(r.Context(), tallyWaitBefore); err != nil && api.CodeOf(err) != api.NotFinal {
+		if err := x.awaitTallies(r.Context(), w.Header()); err != nil {
 			return err
 		}
 	}
@@ -104,8 +103,9 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	given := q.Unread()
 	filter := q.Filter()
 	usersOnly := q.Bool("user_events")
-	complete := q.Bool("complete")
-	x.info.WithSteps = q.Bool("steps")
+	required := q.Bool("complete")
+	wanted := required || !given.Has("complete")
+	x.info.WithSteps = q.Bool("steps") || !given.Has("steps")
 	x.witnessed = q.Bool("witnessed")
 	consistency := q.Consistency()
 	from, to := q.Sequences()
@@ -113,7 +113,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	if err := q.Done(); err != nil {
 		return err
 	}
-	flags := map[string]bool{"user_events": usersOnly, "complete": complete, "steps": x.info.WithSteps, "witnessed": x.witnessed}
+	flags := map[string]bool{"user_events": usersOnly, "complete": required, "steps": x.info.WithSteps, "witnessed": x.witnessed}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if given.Get(name) == "" && !flags[name] { // an unset variable must not hand over everything
 			q.Fail(name, "is empty", "give it a value, or omit it")
@@ -158,13 +158,19 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 		selection.Filter["user_events"] = "true"
 	}
 	x.prepareNames()
-	if complete {
-		if given.Get("consistency") == "stale" {
-			size = 0
-		}
-		if err := x.prepareComplete(v, from != 0 || to != 0, size); err != nil {
-			return err
-		}
+	if given.Get("consistency") == "stale" {
+		size = 0
+	}
+	switch err := x.unprovable(v, from != 0 || to != 0); {
+	case err != nil && required:
+		return err
+	case err == nil && wanted:
+		f := &x.search.Filter
+		x.awaited = &nodeapi.TallyQuery{Workspace: f.Workspace, From: f.TimeFrom, To: f.TimeTo, Size: size, Optional: !required}
+	}
+	if x.info.WithSteps && x.isForCustomer() && x.Reader.View().Expiry() != nil {
+		x.info.ProvesExpiry = true
+		x.explanations.shares = &shares{prover: x.Tallies, workspace: x.search.Filter.Workspace}
 	}
 	head, err := x.Reader.Head(ctx)
 	x.info.Chain = head.Chain
@@ -235,13 +241,6 @@ func (x *extraction) write(ctx, fixed context.Context, body *extractBody) (err e
 	x.checked = time.Now() // before the write, so that a slow reader doesn't put off the first check
 	stop := body.keepAlive()
 	defer stop()
-	if x.awaited != nil {
-		_ = body.send() // the next write fails too
-		waitErr := x.awaitTallies(ctx, tallyWaitAfter)
-		if err := cmp.Or(waitErr, x.checkRights(ctx)); err != nil {
-			return err
-		}
-	}
 	x.out, err = extract.NewCompleteWriter(body, x.info, x.complete, extract.FromTiles(nodeTiles{ctx, x.Tiles}))
 	sendErr := body.send()
 	if err := cmp.Or(err, sendErr); err != nil {
@@ -343,12 +342,12 @@ func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 // explain writes an explanation, if the caller may see it and the extract doesn't omit it. That always holds for a redaction,
 // but not for sweeps and losses, which can tell about other workspaces.
 func (x *extraction) explain(ctx context.Context, seq uint64) error {
-	if slices.Contains(x.tallyEntries, seq) {
-		tally, err := x.Reader.Tally(ctx, seq)
+	if slices.Contains(x.explanations.public, seq) {
+		r, err := x.Reader.PublicRoot(ctx, seq)
 		if err != nil {
 			return err
 		}
-		return x.out.Add(&tally, extract.Marks{Explains: true})
+		return x.out.Add(&r, extract.Marks{Explains: true})
 	}
 	r, err := x.Reader.RecordUnless(ctx, seq, x.omits)
 	if r == nil {
@@ -364,6 +363,11 @@ func (x *extraction) finish(ctx context.Context) error {
 	if err := x.cover(soon, x.explanations.newest+1); err != nil {
 		return err
 	}
+	if x.info.WithSteps {
+		if err := x.addSteps(ctx); err != nil {
+			return err
+		}
+	}
 	note, err := checkpoint.ParseNote(x.final.Note)
 	explainErr := x.explainUpTo(ctx, x.final.Size)
 	if err := cmp.Or(err, explainErr); err != nil {
@@ -373,9 +377,9 @@ func (x *extraction) finish(ctx context.Context) error {
 		if err := x.addHistory(ctx); err != nil {
 			return err
 		}
-		if x.out.Steps, err = x.steps(ctx); err != nil {
-			return err
-		}
+	}
+	if x.info.ProvesExpiry {
+		x.addShares()
 	}
 	if x.previous == 0 {
 		return x.out.Close(note, nil)

@@ -73,8 +73,8 @@ func TestGuessableGenesisIsWithheld(t *testing.T) {
 		want       bool
 	}{
 		{guardedtest.With("shop", gates.Reader), "steps", false},
-		{guardedtest.With("shop", gates.Reader), "workspace=shop&steps", false},
-		{guardedtest.With("", gates.Auditor), "workspace=shop&steps", false},
+		{guardedtest.With("shop", gates.Reader), "workspace=shop&complete=false", false},
+		{guardedtest.With("", gates.Auditor), "workspace=shop&complete=false", false},
 		{guardedtest.With("", gates.Auditor), "steps", true},
 	} {
 		w, err := serve(t, node, c.access, c.parameters)

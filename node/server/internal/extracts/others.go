@@ -9,7 +9,7 @@ import (
 )
 
 // An extract of one workspace is for that workspace's customer, even if an operator exports it. So it leaves out what
-// tells about other workspaces. Verifiers report the payloads that such an entry would explain as unexplained.
+// tells about other workspaces. Shares prove expiry in place of such a sweep. Verifiers report a lost payload as unexplained.
 
 // isForCustomer reports whether the extract selects one workspace other than system.
 func (x *extraction) isForCustomer() bool {

@@ -8,6 +8,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/sweeproot"
+	"github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -17,9 +19,9 @@ func (g *Reader) Prefetch(ctx context.Context, seqs []uint64) error {
 	return err
 }
 
-// Tally returns the entry of a tally, and refuses any other entry. Every caller may have a tally, since it tells nothing
-// about other workspaces.
-func (g *Reader) Tally(ctx context.Context, seq uint64) (chain.Record, error) {
+// PublicRoot returns the entry of a tally or of a sweep's root, and refuses any other entry. Every caller may have those, since
+// they tell nothing about other workspaces.
+func (g *Reader) PublicRoot(ctx context.Context, seq uint64) (chain.Record, error) {
 	r, err := g.node.Record(ctx, seq)
 	if err != nil {
 		return chain.Record{}, err
@@ -28,8 +30,8 @@ func (g *Reader) Tally(ctx context.Context, seq uint64) (chain.Record, error) {
 	if err != nil {
 		return chain.Record{}, nodeapi.StoreError(err)
 	}
-	if h.Workspace != catalog.SystemWorkspace || h.Kind != catalog.KindChainTally {
-		return chain.Record{}, &api.Error{Code: api.Internal, Message: fmt.Sprintf("entry %d is not a tally", seq)}
+	if !tally.Is(&h) && !sweeproot.Is(&h) {
+		return chain.Record{}, &api.Error{Code: api.Internal, Message: fmt.Sprintf("entry %d is neither a tally nor a root", seq)}
 	}
 	return r, nil
 }

@@ -179,12 +179,12 @@ func TestLookupFindsOnlyVisibleEvents(t *testing.T) {
 	}
 }
 
-// TestTallyGivesNoOtherEntry matters because Tally checks no rights.
-func TestTallyGivesNoOtherEntry(t *testing.T) {
+// TestPublicRootGivesNoOtherEntry matters because PublicRoot checks no rights.
+func TestPublicRootGivesNoOtherEntry(t *testing.T) {
 	node, _, clinic := shopAndClinic(t)
 	reader := guardedtest.With("shop", gates.Reader).Reader(node)
 	for seq := range clinic + 1 {
-		if r, err := reader.Tally(t.Context(), seq); err == nil || r.Header != nil {
+		if r, err := reader.PublicRoot(t.Context(), seq); err == nil || r.Header != nil {
 			t.Errorf("entry %d passes for a tally", seq)
 		}
 	}

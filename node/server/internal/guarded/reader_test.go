@@ -69,8 +69,8 @@ func TestHiddenEntryStaysHidden(t *testing.T) {
 			t.Errorf("%s reports the reads %v, want only %d", name, got, shop)
 		}
 	}
-	if record, err := guardedtest.With("shop", gates.Reader).Reader(node).Tally(ctx, clinic); err == nil || record.Header != nil {
-		t.Errorf("Tally shows the clinic's entry, with the error %v", err)
+	if record, err := guardedtest.With("shop", gates.Reader).Reader(node).PublicRoot(ctx, clinic); err == nil || record.Header != nil {
+		t.Errorf("PublicRoot shows the clinic's entry, with the error %v", err)
 	}
 }
 

@@ -45,9 +45,11 @@ entries that you may read, their redactions, and a proof against a final checkpo
 it to a customer, who can verify it. --extract writes one of a range. With --previous, it
 also proves that the log has only grown. An extract needs a running cluster.
 
-With --workspace and --complete, the extract proves that it has every event of that
-workspace. You can add a period by commit time, but no other filter. The extract reaches to
-the tallies around that period, so it may have earlier and later events.
+With --workspace, and no other filter than a period by commit time, the extract proves that
+it has every event of that workspace. It reaches to the tallies around that period, so it
+may have earlier and later events. The leader records at most one tally per minute, so the
+newest events may have to wait for the next extract. --complete fails if there is no such
+proof, and --complete=false writes exactly the matching entries.
 
 If EXONODE_WORKSPACE or the config file names a workspace, filters and --complete select only
 from that one. Without them, you must pass --workspace or --all-workspaces. --data-dir,
@@ -67,8 +69,7 @@ command saves the evidence in DIR.fork. See docs/audit/TRANSPARENCY.md.`,
 		Example: `  exonode export --out chain.jsonl
   exonode export --format binary --out chain.bin --data-dir /var/lib/exonode
   exonode export --from 1000 --to 2000 --out part.jsonl
-  exonode export --workspace acme --complete --out acme.jsonl
-  exonode export --workspace acme --previous may.jsonl --out june.jsonl
+  exonode export --workspace acme --out acme.jsonl
   exonode export --archive s3://audit/exonode --out archived.jsonl
   exonode export --tiles /srv/www/log --trust trust.txt`,
 		Args: cli.NoArgs,

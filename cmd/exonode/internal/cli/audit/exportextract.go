@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,8 +34,8 @@ type extractFlags struct {
 func (f *extractFlags) register(cmd *cobra.Command) {
 	f.filter.Register(cmd, true)
 	cmd.Flags().BoolVar(&f.always, "extract", false, "write an extract even without a filter")
-	cmd.Flags().BoolVar(&f.complete, "complete", false, "prove that the extract has every event of its --workspace; may wait a minute")
-	cmd.Flags().BoolVar(&f.steps, "steps", false, "add the changes of keys, and the log's restores, to an extract (default: as in --previous)")
+	cmd.Flags().BoolVar(&f.complete, "complete", false, "fail unless the extract proves that it has every event of its --workspace; =false omits that proof")
+	cmd.Flags().BoolVar(&f.steps, "steps", true, "add the changes of keys, the log's restores and the proofs of expiry to an extract")
 	cmd.Flags().StringVar(&f.wait, "wait", cli.WaitFinal, "wait until an extract's checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().StringVar(&f.previous, "previous", "", "the previous extract `file`; the new one proves that the log has only grown")
@@ -48,7 +47,7 @@ func (f *extractFlags) wanted(cmd *cobra.Command, format string) (bool, error) {
 	if f.wait != cli.WaitFinal && f.wait != cli.WaitWitnessed {
 		return false, cli.Usagef("--wait is %q: want %s or %s", f.wait, cli.WaitFinal, cli.WaitWitnessed)
 	}
-	asked := f.always || f.complete || f.steps || flags.Changed("previous") || cli.FilterText(flags) != ""
+	asked := f.always || f.complete || f.steps && flags.Changed("steps") || flags.Changed("previous") || cli.FilterText(flags) != ""
 	if !asked && f.wait != cli.WaitFinal {
 		return false, cli.Usagef("--wait is for an extract: add a filter, or --extract")
 	}
@@ -80,7 +79,8 @@ func (f *extractFlags) requireChoice(cmd *cobra.Command) error {
 func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string, result exportResult) (err error) {
 	ctx := cmd.Context()
 	began := time.Now()
-	q := client.ExtractQuery{From: result.From, To: result.To, Complete: f.complete, Steps: f.steps, Witnessed: f.wait == cli.WaitWitnessed}
+	q := client.ExtractQuery{From: result.From, To: result.To, Complete: f.complete, Steps: f.steps, NoSteps: !f.steps, Witnessed: f.wait == cli.WaitWitnessed}
+	q.NoProof = !f.complete && cmd.Flags().Changed("complete")
 	if q.Filter, err = f.filter.Selection(cmd, began); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 		return err
 	}
 	f.filter.NoteWorkspace(&a.Printer)
-	opts := extract.Options{AllowLaterStart: true} // the caller chooses the start
+	opts := extract.Options{AllowLaterStart: true, AllowIncomplete: true, Now: a.Now()} // the caller chooses the selection
 	if opts.Trust, _, err = (&cli.TrustFlags{Policy: trust}).Read(a); err != nil {
 		return err
 	}
@@ -101,9 +101,6 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 		was, err := continueFrom(previous, &q)
 		if err != nil {
 			return cli.Misuse(cli.CodeFile, "", fmt.Errorf("--previous %s: %w", f.previous, err))
-		}
-		if cmd.Flags().Changed("steps") {
-			q.Steps = f.steps
 		}
 		if f.filter.Narrowed() && was.Filter["workspace"] == "" {
 			return cli.Usagef("the previous extract is of all workspaces: add --all-workspaces, or omit --previous")
@@ -140,6 +137,9 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 	if r.Tallied && q.Filter.TimeTo != 0 && r.Proven.To < entryjson.Time(q.Filter.TimeTo) {
 		a.Note("warning: the period hasn't ended, so the extract is complete only up to %s", r.Proven.To)
 	}
+	if r.Tallied && (q.Filter.TimeFrom != 0 || q.Filter.TimeTo != 0) && !f.complete {
+		a.Note("note: to prove that it is complete, the extract may have events from before and after the period; --complete=false leaves them out")
+	}
 	return showExtract(&a.Printer, result.File, r, doubts, began)
 }
 
@@ -167,6 +167,7 @@ func showExtract(pr *cli.Printer, file string, r *extract.Result, doubts cli.Dou
 		pr.NoteNarrowed("entries")
 	}
 	pr.NoteDoubts(doubts.Undecided, doubts.Hints)
+	r.Mark = nil // only verify remembers
 	v := struct {
 		File   string `json:"file"`
 		Format string `json:"format"`
@@ -197,7 +198,6 @@ func continueFrom(previous *os.File, q *client.ExtractQuery) (*extract.Selection
 		return nil, err
 	}
 	q.PreviousSize = r.Size
-	q.Steps = q.Steps || r.WithSteps
 	if _, err := previous.Seek(0, io.SeekStart); err != nil {
 		return nil, fmt.Errorf("it is read twice, so give a file instead of a pipe: %w", err)
 	}
@@ -232,7 +232,7 @@ func saveExtract(ctx context.Context, bar cli.Progress, path string, body io.Rea
 		return nil
 	}
 	err := outfile.Write(ctx, path, 0o600, func(f *os.File) (err error) {
-		r, err = extract.Verify(io.TeeReader(nodeBody{body}, &trimmedFile{file: f}), opts)
+		r, err = extract.Verify(io.TeeReader(nodeBody{body}, f), opts)
 		return err
 	})
 	if failed, ok := errors.AsType[*extract.ExporterError](err); ok {
@@ -250,23 +250,6 @@ func saveExtract(ctx context.Context, bar cli.Progress, path string, body io.Rea
 			"keep that extract as evidence, and omit --previous", "%w", err)
 	}
 	return r, err
-}
-
-// trimmedFile drops the empty lines that a node sends while it waits for a tally.
-type trimmedFile struct {
-	file  *os.File
-	begun bool
-}
-
-// Write implements io.Writer.
-func (t *trimmedFile) Write(p []byte) (int, error) {
-	rest := p
-	if !t.begun {
-		rest = bytes.TrimLeft(p, "\n")
-		t.begun = len(rest) > 0
-	}
-	n, err := t.file.Write(rest)
-	return len(p) - len(rest) + n, err
 }
 
 // nodeBody tells a broken connection from a damaged extract.

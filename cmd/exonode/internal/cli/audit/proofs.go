@@ -181,6 +181,7 @@ func cosignViews(j *checkpoint.Judgement) []cosignView {
 var receiptCodes = cli.ErrorCodes{
 	{receipt.ErrFormat, cli.CodeReceipt, "use a file that `exonode receipt` wrote"},
 	{receipt.ErrNoEntry, cli.CodeReceipt, "the file is a proof without its entry: use a file that `exonode receipt` wrote, or check it with scripts/verify.py and an export"},
+	{checkpoint.ErrRetired, cli.CodeNoQuorum, "keep the file as evidence, and tell the provider"},
 	{checkpoint.ErrQuorum, cli.CodeNoQuorum, "if the trust file is older than the receipt, update it with `exonode trust follow`; if it is newer, use an earlier file, or ask for a new receipt; also check that both are from the same cluster"},
 	{checkpoint.ErrSignature, cli.CodeBadReceipt, "a signature was forged or altered: keep the file as evidence"},
 	{chain.ErrProof, cli.CodeBadReceipt, "the entry isn't in the signed tree: the file was altered or forged"},
@@ -303,7 +304,7 @@ func trustCommand(a *cli.App) *cobra.Command {
 		Short: "Export and update the trust file, which has the keys that you verify against",
 		Args:  cli.NoArgs,
 	}
-	cmd.AddCommand(trustExportCommand(a), trustFollowCommand(a))
+	cmd.AddCommand(trustExportCommand(a), trustFollowCommand(a), trustForgetCommand(a))
 	return cmd
 }
 

@@ -36,7 +36,7 @@ type followView struct {
 func trustFollowCommand(a *cli.App) *cobra.Command {
 	var t cli.TargetFlags
 	var policyFile, out string
-	var steps bool
+	var steps, noMemory bool
 	cmd := &cobra.Command{
 		Use:   "follow",
 		Short: "Update a trust file to the cluster's current keys",
@@ -45,7 +45,7 @@ only changes that the previous keys have signed, so you needn't trust the source
 
 If you may read the whole chain, the command verifies it, and follows the changes in it.
 Otherwise it follows steps: short statements in which the previous keys name the next ones.
-Any role can get them from a node, and an extract from "exonode export --steps" has them too.
+Any role can get them from a node, and an extract has them too.
 If you keep extracts, follow the newest one that has verified, before any other source.
 
 The new file keeps the retired keys in comments. It still verifies earlier receipts, extracts
@@ -73,12 +73,21 @@ takeover, which start a new log. After those, get a new trust file from someone 
 			if err != nil {
 				return err
 			}
-			f, bySteps, err := followTrust(cmd, a, &t, policy, steps)
+			earlier, err := recall(policyFile, policy, noMemory)
+			if err != nil {
+				return err
+			}
+			// Retired keys must not name another successor than the one that an earlier check has seen.
+			known, err := followedBy(policy, "", extract.Recall(policy, earlier.marks))
+			if err != nil {
+				return err
+			}
+			f, bySteps, err := followTrust(cmd, a, &t, known.Policy, steps, earlier.marks)
 			if err != nil {
 				return err
 			}
 			v := followView{OK: true, Origin: f.Origin, Entries: f.Entries, Last: f.Last, Policy: f.Policy.String(), BySteps: bySteps}
-			v.Changes = append([]checkpoints.Change{}, f.Changes...)
+			v.Changes = append([]checkpoints.Change{}, slices.Concat(known.Changes, f.Changes)...)
 			if len(v.Policy) > checkpoint.MaxPolicy {
 				return cli.Failf(cli.CodePolicy, "keep the file for old proofs, and follow a copy without its lines \"# exonode retired\"",
 					"the new trust file would have more than %d bytes", checkpoint.MaxPolicy)
@@ -101,6 +110,7 @@ takeover, which start a new log. After those, get a new trust file from someone 
 	cli.TrustFlag(cmd, &policyFile)
 	cmd.Flags().StringVar(&out, "out", "", "output `file` (default: standard output)")
 	cmd.Flags().BoolVar(&steps, "steps", false, "follow a node's steps even if you may read the whole chain, which is much faster")
+	noMemoryFlag(cmd, &noMemory)
 	return cmd
 }
 
@@ -129,7 +139,9 @@ func (v *followView) note(a *cli.App, policy *checkpoint.Policy, unconfirmed uin
 }
 
 // followTrust follows a policy along a target's chain if the caller has that, and otherwise along its steps.
-func followTrust(cmd *cobra.Command, a *cli.App, t *cli.TargetFlags, policy *checkpoint.Policy, steps bool) (f *checkpoints.Followed, bySteps bool, err error) {
+func followTrust(cmd *cobra.Command, a *cli.App, t *cli.TargetFlags, policy *checkpoint.Policy, steps bool,
+	marks []extract.Mark,
+) (f *checkpoints.Followed, bySteps bool, err error) {
 	ctx := cmd.Context()
 	if !policy.FollowsSteps() {
 		return nil, false, cli.ErrNoPlace()
@@ -141,7 +153,7 @@ func followTrust(cmd *cobra.Command, a *cli.App, t *cli.TargetFlags, policy *che
 	target, err := a.OpenTarget(ctx, t)
 	if file, ok := errors.AsType[*cli.ExtractError](err); ok {
 		defer file.Close()
-		f, err = followExtract(&a.Printer, file, policy)
+		f, err = followExtract(a, file, policy, marks)
 		return f, true, cmp.Or(ctx.Err(), err)
 	}
 	if t.Live() && api.CodeOf(err) == api.Unauthorized {
@@ -158,8 +170,6 @@ func followTrust(cmd *cobra.Command, a *cli.App, t *cli.TargetFlags, policy *che
 	f, err = a.FollowFrom(ctx, targetOpener(ctx, a, t), policy, nil)
 	return f, false, err
 }
-
-const getNewFile = "get a new trust file from someone you trust, and keep this one for earlier proofs"
 
 // stepCodes are the codes and hints for steps that don't continue from a policy.
 var stepCodes = cli.ErrorCodes{
@@ -186,6 +196,9 @@ func followNode(cmd *cobra.Command, a *cli.App, node string, policy *checkpoint.
 	if len(s.Claimed.Logs) == 0 {
 		return nil, cli.Failf(cli.CodeNotVerified, "ask another node, with --node", "the node's trust file names no log")
 	}
+	if slices.ContainsFunc(s.Steps, func(step *checkpoint.Step) bool { return extract.IsAhead(step, a.Now()) }) {
+		return nil, errStepAhead()
+	}
 	return followedBy(policy, s.Claimed.Logs[0].Key.Name, s.Steps)
 }
 
@@ -202,17 +215,17 @@ func explainNoSteps(s *client.TrustSteps) error {
 		return cli.Failf(cli.CodeNoQuorum, "check the address; if it is right, ask the provider what became of your ledger",
 			"the node has another ledger than the trust file: %q", origin)
 	case !slices.ContainsFunc(s.Policy.Logs, sameLog):
-		return cli.Failf(cli.CodeOlderEpoch, "ask the provider what happened; then "+getNewFile,
+		return cli.Failf(cli.CodeOlderEpoch, "ask the provider what happened; then get a new trust file from someone you trust, and keep this one for earlier proofs",
 			"the log is now %q: it was restored, recovered or taken over, and no earlier keys can sign that", origin)
 	case s.Claimed.Size < s.Policy.Size:
 		return cli.Failf(cli.CodeStale, "keep your trust file, and try again later",
 			"the node has %d entries, but the trust file knows of %d", s.Claimed.Size, s.Policy.Size)
 	}
-	return cli.Failf(cli.CodeNotVerified, getNewFile, "%w", client.ErrNoSteps)
+	return cli.Failf(cli.CodeNotVerified, "the node may be an impostor with retired keys: keep your trust file, and tell the provider", "%w", client.ErrNoSteps)
 }
 
-func followExtract(pr *cli.Printer, file *cli.ExtractError, policy *checkpoint.Policy) (*checkpoints.Followed, error) {
-	r, err := extract.Verify(file.Text, extract.Options{Trust: policy})
+func followExtract(a *cli.App, file *cli.ExtractError, policy *checkpoint.Policy, marks []extract.Mark) (*checkpoints.Followed, error) {
+	r, err := extract.Verify(file.Text, extract.Options{Trust: policy, Memory: marks, Now: a.Now()})
 	if err != nil {
 		err = stepCodes.Wrap(err, file.Name+" does not verify: ")
 		if !cli.Is[*cli.Failure](err) {
@@ -220,13 +233,21 @@ func followExtract(pr *cli.Printer, file *cli.ExtractError, policy *checkpoint.P
 		}
 		return nil, err
 	}
+	if slices.Contains(r.Inconclusive, extract.Future) {
+		return nil, errStepAhead()
+	}
 	if !r.WithSteps {
-		return nil, cli.Failf(cli.CodeFile, "ask for one from `exonode export --steps`", "%s is an extract without steps", file.Name)
+		return nil, cli.Failf(cli.CodeFile, "ask for a new one", "%s is an extract without steps", file.Name)
 	}
 	if r.By.Retired != nil {
-		pr.Note("warning: %s: %s", file.Name, r.By.Retired.Warning())
+		a.Note("warning: %s: %s", file.Name, r.By.Retired.Warning())
 	}
 	return followedBy(policy, r.Origin, r.Taken)
+}
+
+func errStepAhead() error {
+	return cli.Failf(cli.CodeNotVerified, "check this computer's clock; if it is right, the source may be forged, so keep your trust file",
+		"a change of keys or the log's end lies in the future, or beyond the log")
 }
 
 // followedBy returns the result of steps that are already verified.

@@ -18,12 +18,20 @@ func verifyCommand(a *cli.App) *cobra.Command {
 	var t cli.TargetFlags
 	var trust cli.TrustFlags
 	var expect expectFlags
-	var fullCoverage, laterStart bool
+	var fullCoverage, laterStart, incomplete, noMemory, details bool
 	var previous string
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Verify the chain of a cluster, a stopped node, an export or an extract",
-		Long: `Verify a chain from entry 0. The command checks:
+		Long: `To check a customer's log, pass its extract with --file, and the trust file with --trust.
+The exit status is 0 only if the log is genuine and nothing is missing, 1 if it was altered,
+and 5 if the check is inconclusive. --details says what the result rests on.
+
+A successful check remembers the newest keys and a hash of the log, in exonode/verified in
+your configuration directory. Later checks then refuse retired keys and a changed log. They
+are inconclusive for an older end, another workspace or another log, unless you ask for it.
+
+For anything but an extract, the command verifies a chain from entry 0. It checks:
 - the encodings, hashes, times and payloads of all entries, and the Merkle tree
 - that each event ID is unique
 - that each verdict follows from the policy that was in force at the time
@@ -48,24 +56,19 @@ The output says which payloads the chain records as lost. If a header or a paylo
 workspace system is lost, the command fails. It then checks only the hashes and links of
 the later entries.
 
---file may also be an extract (see "exonode export"). The command then checks that each
-entry is in the extract's checkpoint, whose signatures --trust checks. The output says how
-far the extract proves that nothing was left out. With --previous, the command checks that
-the log has only grown, and that no entry of the previous extract has disappeared.
-
 The exporter chooses an extract's workspace and period. State what you asked for with the
 --expect flags: the command then fails unless the extract proves it. Times are commit
-times. Without --expect-from, a complete extract must start with the log. Without
---expect-workspace, it must have all workspaces.
+times. Without --expect-from, a complete extract must start with the log. If you asked for
+a selection, such as one person's entries, pass --allow-incomplete. With --previous, the
+command also checks that no entry of that earlier extract has disappeared.
 
-An exporter can also remove events' content. State for how long it must be kept, as in
+An extract proves that content has expired, but the provider chooses the periods. To hold
+it to a promise, state for how long content must be kept, as in
 --expect-kept "13 months" --expect-kept "debug.*=30 days". An event's age runs from its
 commit to the extract's checkpoint. A recorded erasure passes, and the output counts it.
 
-With --previous, the first sentence says what is new. With --expect-intact, the command
-fails on such news: a restore, a recovery, an erasure, a loss, or absent content for which
---expect-kept has no period. To accept it, pass this extract as the next --previous.
-Without --previous, everything is new.
+With --expect-intact, the command fails on a restore, a recovery, an erasure, a loss, or
+absent content for which --expect-kept has no period, unless --previous showed it too.
 
 A long run shows its progress on standard error. Without a terminal, it prints a line now
 and then, except with -o json.
@@ -73,9 +76,9 @@ and then, except with -o json.
 The exit status is 1 if anything is wrong. The output names up to 1,000 wrong verdicts,
 and counts the others. Verification stops at an unrecoverable error, such as a broken
 link.`,
-		Example: `  exonode verify --data-dir /var/lib/exonode
+		Example: `  exonode verify --file log.jsonl --trust trust.txt
+  exonode verify --data-dir /var/lib/exonode
   exonode verify --file chain.bin -o json
-  exonode verify --file june.jsonl --trust trust.txt --previous may.jsonl
   zcat chain.jsonl.gz | exonode verify --file -
   exonode verify --file chain.bin --trust trust.txt --checkpoint checkpoint.txt --full-coverage`,
 		Args: cli.NoArgs,
@@ -117,8 +120,13 @@ link.`,
 				if beside != nil {
 					return cli.Usagef("--checkpoint is not for an extract, which has its own: omit it")
 				}
-				opts := extract.Options{Trust: policy, Expect: expected, AllowLaterStart: laterStart}
-				return verifyExtract(cmd.Context(), a, file, opts, previous)
+				check := extractCheck{previous: previous, details: details}
+				if check.memory, err = recall(trust.Policy, policy, noMemory); err != nil {
+					return err
+				}
+				asksForReport := isOfReport(t.File) && !check.memory.expectsLog() // the provider may have chosen the name
+				opts := extract.Options{Trust: policy, Expect: expected, AllowLaterStart: laterStart, AllowIncomplete: incomplete || asksForReport}
+				return check.run(cmd.Context(), a, file, opts)
 			}
 			if misuse != nil && err == nil {
 				s.Close()
@@ -148,6 +156,15 @@ link.`,
 					return err
 				}
 			}
+			if asksOnlyForTrust := t.File != "" && beside == nil && !fullCoverage; asksOnlyForTrust && !v.IsBad() {
+				earlier, err := recall(trust.Policy, policy, noMemory)
+				if err == nil {
+					err = earlier.checkExport(cmd.Context(), targetOpener(cmd.Context(), a, &t), v.Size)
+				}
+				if err != nil {
+					return err
+				}
+			}
 			if err := a.Show(v, v.Print); err != nil {
 				return err
 			}
@@ -166,6 +183,9 @@ link.`,
 	cmd.Flags().StringVar(&expect.workspace, "expect-workspace", "", "fail unless the extract is of this `workspace`")
 	cmd.Flags().StringArrayVar(&expect.kept, "expect-kept", nil, "fail if an event younger than this `period` lacks its content without a recorded erasure; repeat it as KIND=PERIOD for some kinds")
 	cmd.Flags().BoolVar(&expect.intact, "expect-intact", false, "fail on a restore, recovery, erasure or loss, unless --previous showed it too")
+	cmd.Flags().BoolVar(&incomplete, "allow-incomplete", false, "accept an extract that is only a selection")
+	cmd.Flags().BoolVar(&details, "details", false, "say in full what an extract proves, and what that rests on")
+	noMemoryFlag(cmd, &noMemory)
 	expect.register(cmd)
 	return cmd
 }

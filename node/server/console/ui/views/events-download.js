@@ -5,7 +5,7 @@ import { fill, openDialog, tick } from "../dialog.js";
 import { download, h, patch, visible } from "../dom.js";
 import { fileName, localDay } from "../files.js";
 import { list, plural } from "../format.js";
-import { session } from "../session.js";
+import { session, workspaces } from "../session.js";
 import { failure, remarks } from "../states.js";
 import { described, selection } from "./events-filter.js";
 import { saveAll } from "./events-save.js";
@@ -36,6 +36,8 @@ export function downloadDialog(filter) {
 		saveAll(progress, query, format, { name, trustName }, end);
 	}
 
+	const own = workspaces();
+	const workspace = filter.workspace || (own?.length === 1 ? own[0] : "");
 	const words = inFileName(filter);
 	const progress = h("div", { class: "saving", role: "status" });
 	/**
@@ -43,9 +45,11 @@ export function downloadDialog(filter) {
 	 * @type {Filter}
 	 */
 	const counted = { ...filter };
+	/** The complete extract of a period has more than the search shows, so it has its own button. */
+	const exactly = filter.time_from || filter.time_to ? { ...filter, complete: "false" } : filter;
 	/** @param {"csv" | "jsonl" | "extract"} format @param {string} what @param {string} extension */
 	const matches = (format, what, extension) => () =>
-		save(progress, format === "extract" ? filter : counted, format, fileName(what, words, extension));
+		save(progress, format === "extract" ? exactly : counted, format, fileName(what, words, extension));
 	fill(
 		dialog,
 		h(
@@ -71,7 +75,7 @@ export function downloadDialog(filter) {
 			progress,
 		),
 		trustFile(trustName, dialog.signal),
-		Boolean(filter.workspace) && filter.workspace !== "system" && completeExtract(filter, dialog.signal, save),
+		Boolean(workspace) && workspace !== "system" && completeExtract({ ...filter, workspace }, dialog.signal, save),
 	);
 }
 

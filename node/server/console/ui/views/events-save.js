@@ -25,8 +25,12 @@ export async function saveAll(progress, filter, format, files, end) {
 		if (format === "extract") {
 			const report = (/** @type {number} */ size) => patch(progress, loading(extractProgress(filter, size)), stop());
 			report(0);
-			download(files.name, ...(await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report))));
-			return patch(progress, howToCheck(filter, files));
+			const { parts, end: reached } = await stream("/v1/extract", filter, end.signal, async (response) => ({
+				end: response.headers.get("Exonode-Complete-To"),
+				parts: await readExtract(response, report),
+			}));
+			download(files.name, ...parts);
+			return patch(progress, howToCheck(filter, reached, files));
 		}
 		patch(progress, loading("Collecting entries"), stop());
 		for await (const { texts, scanned, total, notice, undecided } of pages({ ...filter, limit: 1000 }, end.signal)) {
@@ -81,22 +85,26 @@ async function readExtract(response, report) {
 /** @param {Filter} filter @param {number} size */
 function extractProgress(filter, size) {
 	const megabytes = Math.round(size / 1e6);
-	if (filter.complete && megabytes === 0) return "Preparing the proof. This can take a minute.";
+	if (filter.complete === "true" && megabytes === 0) return "Preparing the proof";
 	return `Collecting the extract: ${number(megabytes)} MB so far`;
 }
 
-/** @param {Filter} filter @param {{name: string, trustName: string}} files */
-function howToCheck({ complete, time_from, time_to }, { name, trustName }) {
+/**
+ * @param {Filter} filter @param {string | null} reached  The time up to which the extract is complete, if it proves that.
+ * @param {{name: string, trustName: string}} files
+ */
+function howToCheck({ time_from, time_to }, reached, { name, trustName }) {
 	const verify = `exonode verify --file ${name} --trust ${trustName}`;
-	if (!complete) return [h("p", null, "Anyone with the trust file can check the extract offline:"), h("code", null, verify)];
-	const start = time_from ? " --expect-from START" : "";
+	const offline = "Anyone with the trust file can check the extract offline:";
+	if (!reached) return [h("p", null, offline), h("code", null, `${verify} --allow-incomplete`)];
 	return [
 		h(
 			"p",
 			null,
-			time_to && "Imported events count on the day of the import. ",
-			"To check the extract offline, its reader fills in what they expect:",
+			`It is complete up to ${new Date(reached).toLocaleString()}. `,
+			Boolean(time_to) && "Imported events count on the day of the import. ",
+			offline,
 		),
-		h("code", null, `${verify} --expect-workspace NAME${start} --expect-to END --expect-kept PERIOD`),
+		h("code", null, time_from ? `${verify} --expect-from ${time_from}` : verify),
 	];
 }

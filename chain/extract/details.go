@@ -21,8 +21,8 @@ func (s *Selection) String() string {
 	return text
 }
 
-// Summary says in plain sentences what the extract proves, and what it doesn't.
-func (r *Result) Summary() (lines []string) {
+// Details says in full what the extract proves, and what it doesn't.
+func (r *Result) Details() (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if r.Previous != nil || r.Completeness() == "" { // otherwise, they share a line
 		caveats, _ := r.caveats()
@@ -112,7 +112,7 @@ func (r *Result) completeness() string {
 		return fmt.Sprintf("Entries %d to %d are an unbroken range. This check shows nothing about entries outside it.", u.First, u.Last)
 	}
 	return "This check doesn't show whether matching entries were left out. Only an unbroken range proves that, " +
-		"or an extract of one whole workspace that was exported with --complete."
+		"or a complete extract of one whole workspace."
 }
 
 // shortList returns the first few sequences, separated by commas, and the number of the others.
