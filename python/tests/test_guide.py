@@ -49,7 +49,7 @@ class Guide(Case):
                 output = done.stdout + done.stderr
             else:
                 self.assertEqual(output, text)
-        self.assertIn("This extract is complete", output)
+        self.assertIn("The log of c-acme is genuine and complete", output)
         self.assertEqual(run("sed -i.whole '/Plan 25/d' log.jsonl").returncode, 0)
         self.assertNotEqual(run(commands.splitlines()[-1]).returncode, 0)
 

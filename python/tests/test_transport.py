@@ -266,39 +266,39 @@ class Selections(Case):
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder, "acme.jsonl")
             ledger.extract(path, workspace="acme", start=2)
-            self.assertEqual(seen[-1].path, "/v1/extract?from=2&workspace=acme")
+            self.assertEqual(seen[-1].path, "/v1/extract?from=2&workspace=acme&steps=true")
             self.assertRaisesRegex(exonode.SettingsError, "pass text='a', or", ledger.extract, path, previous=path)
             self.assertRaisesRegex(exonode.SettingsError, "pass text='a', or", ledger.extract, path, text="b", previous=path)
             for raised in (exonode.Unavailable, exonode.Unavailable, exonode.Unauthorized):
                 self.assertRaises(raised, ledger.extract, path, text="a", previous=path)
-            self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&previous_size=9", {"keep": [3]}))
+            self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&steps=true&previous_size=9", {"keep": [3]}))
             self.assertEqual(([*Path(folder).iterdir()], path.read_bytes()), ([path], whole))
 
-    def test_the_next_extract_keeps_the_steps(self) -> None:
+    def test_the_next_extract_keeps_only_the_entries(self) -> None:
         whole = b'{"format":"exonode-extract/1+steps","selection":{}}\n{"sequence":3}\n{"step":"a"}\n{"size":9}\n'
         address, seen = self.serve(in_turn(*[(200, whole, {"Content-Type": "application/x-ndjson"})] * 2))
         ledger = exonode.Client(address)
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder, "acme.jsonl")
-            ledger.extract(path, steps=True)
-            self.assertEqual(seen[-1].path, "/v1/extract?steps=true")
+            ledger.extract(path, steps=False, complete=False)
+            self.assertEqual(seen[-1].path, "/v1/extract?complete=false&steps=false")
             ledger.extract(path, text="a", previous=path)
-            self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&previous_size=9&steps=true", {"keep": [3]}))
+            self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&steps=true&previous_size=9", {"keep": [3]}))
 
     def test_a_customers_client_extracts_only_its_workspace(self) -> None:
         whole = b'{"format":"exonode-extract/1","selection":{}}\n{"size":9}\n'
         address, seen = self.serve(in_turn((200, whole, {"Content-Type": "application/x-ndjson"})))
         with tempfile.TemporaryDirectory() as folder:
             exonode.Client(address, workspace="acme").extract(Path(folder, "acme.jsonl"))
-        self.assertEqual(seen[-1].path, "/v1/extract?workspace=acme")
+        self.assertEqual(seen[-1].path, "/v1/extract?workspace=acme&steps=true")
 
-    def test_an_extract_waits_for_its_tally(self) -> None:
+    def test_an_extract_says_where_it_ends(self) -> None:
         whole = b'{"format":"exonode-extract/2","selection":{}}\n{"size":9}\n'
-        address, seen = self.serve(in_turn((200, b"\n\n" + whole, {"Content-Type": "application/x-ndjson"})))
+        address, seen = self.serve(in_turn((200, b"\n\n" + whole, {"Content-Type": "application/x-ndjson", "Exonode-Complete-To": "2030"})))
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder, "acme.jsonl")
-            exonode.Client(address).extract(path, workspace="acme", complete=True)
-            self.assertEqual((seen[-1].path, path.read_bytes()), ("/v1/extract?workspace=acme&complete=true", whole))
+            self.assertEqual(exonode.Client(address).extract(path, workspace="acme", complete=True), "2030")
+            self.assertEqual((seen[-1].path, path.read_bytes()), ("/v1/extract?workspace=acme&complete=true&steps=true", whole))
 
     def test_unset_filters_select_nothing(self) -> None:
         address, seen = self.serve()

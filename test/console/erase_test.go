@@ -202,9 +202,10 @@ func TestDownloadCompleteExtract(t *testing.T) {
 	o.p.savedAs(`complete-extract-all-of-shop-DATE.jsonl`)
 	must(t, os.WriteFile(file+".trust", []byte(o.p.download("Download trust file")), 0o600))
 	o.p.savedAs(`trust-[0-9a-f]{8}.txt`)
-	out := o.run("auditor", "verify", "--file", file, "--trust", file+".trust", "--expect-workspace=shop", "--expect-complete", "--expect-kept=1y")
-	if !strings.HasPrefix(out, "This extract is complete") || !strings.Contains(out, "8 entries") {
+	out := o.run("auditor", "verify", "--file", file, "--trust", file+".trust")
+	if !strings.HasPrefix(out, "The log of shop is genuine and complete") || !strings.Contains(out, "8 events") {
 		t.Errorf("verify says: %s", out)
 	}
+	o.p.sees("It is complete up to")
 	o.p.looks("events-complete-extract")
 }

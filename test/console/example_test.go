@@ -104,7 +104,7 @@ const post = `window.post = async (path, body) =>
 	(await fetch("api/" + path, {method: "POST", headers: {"content-type": "application/json"}, body: JSON.stringify(body)})).status;`
 
 func TestExampleApplication(t *testing.T) {
-	c := start(t, lab.Config{Environment: "production", Principals: true, Tokens: true, TLS: true})
+	c := start(t, lab.Config{Environment: "production", Principals: true, Tokens: true, TLS: true, Env: []string{"EXONODE_EAGER_TALLIES=true"}})
 	d := &documents{cluster: c, p: newPage(t), dir: t.TempDir()}
 	p := d.p
 	t.Cleanup(d.kill)
@@ -213,7 +213,7 @@ func TestExampleApplication(t *testing.T) {
 	}
 	choose("#trust", "trust.txt", d.exonode("submitter", "", "trust", "export"))
 	choose("#extract", "log.jsonl", extract)
-	p.sees("Verified.", "This extract has 38 entries", `This extract is complete`)
+	p.sees("Verified.", "is genuine and complete up to", "It has 38 events")
 	// Genuine extracts fail too, if they are another customer's, or don't prove that they are complete.
 	for name, flags := range map[string][]string{
 		"acme.jsonl": {"--workspace=c-org_2.nx.ab.c9", "--complete"},
@@ -235,6 +235,6 @@ func TestExampleApplication(t *testing.T) {
 	p.until(`document.querySelector("tbody").innerText.includes("Later")`)
 	p.click("Verify")
 	choose("#extract", "next.jsonl", p.download("Download extract"))
-	p.sees("This extract has 39 entries", "has only grown")
+	p.sees("It has 1 new event since your last check")
 	p.looks("example-verified")
 }

@@ -153,6 +153,12 @@ func TestLimitedReader(t *testing.T) {
 	p.sees("Verified in this browser", "Permitted, after approval", "Causes and effects")
 	p.looks("customer-entry")
 	p.downloadMatches("Download extract")
+	p.show("events?kind=document.purge") // a search that names no workspace
+	p.click("Download…")
+	p.click("Complete extract")
+	p.sees("of the whole workspace acme")
+	p.looks("customer-download")
+	p.show("events?workspace=acme")
 	p.until(`!document.querySelector("main [role=alert], .banner *, main [href^='#policy']") && !/globex|disk/i.test(document.body.innerText)`)
 	if refused := c.run("auditor", "list", "--kind", "auth.decision"); strings.Contains(refused, "acme-admin") {
 		t.Errorf("the page was refused:\n%s", refused)

@@ -119,7 +119,7 @@ func (r release) checkComplete(s *scene) {
 		result, err := extract.Verify(body, extract.Options{})
 		must(s.t, err)
 		must(s.t, body.Close())
-		if !result.Tallied || result.Entries == 0 {
+		if !result.Tallied || result.Entries == 0 || result.Inconclusive != nil { // the new leader's root explains the release's expiries
 			s.t.Errorf("the extract from %s: %v", name, result.Summary())
 		}
 	}

@@ -174,8 +174,9 @@ func (s *releasedSite) followBackup() (stop func()) {
 // useNewFeatures makes this build write the entries that the release must read. Add each new kind of entry and field here.
 // The first trust file must outlast the changes of keys.
 func (s *releasedSite) useNewFeatures() {
-	must(s.t, os.WriteFile(filepath.Join(s.files, "policy.yaml"), []byte("environment: development\nprotect: [{what: cluster.peer.keys}]\n"), 0o600))
+	must(s.t, os.WriteFile(filepath.Join(s.files, "policy.yaml"), []byte("environment: development\nprotect: [{what: cluster.peer.keys}]\nretain: [{what: brief/*, for: 1m}]\n"), 0o600))
 	s.current("policy amend policy.yaml --reason rotations --yes")
+	s.current("submit --workspace brief --kind chart.view --data {}")
 	asked, _ := s.command(exonode, "n1", "cluster", "rotate-node-key", "n3").CombinedOutput() // it fails, and names the request
 	s.contains(string(asked), "requires 1 approval")
 	s.approve(requestsIn(string(asked))[0])
@@ -185,7 +186,11 @@ func (s *releasedSite) useNewFeatures() {
 	s.current("submit --workspace acme --kind chart.view --actor staff/7 --data {}")
 	s.contains(s.current("redact --person staff/7 --reason ticket --yes"), "Done")
 	s.current("export --workspace acme --steps --out steps.jsonl")
-	s.contains(s.current("verify --file steps.jsonl --trust first.txt"), "that the previous keys have signed")
+	s.contains(s.current("verify --file steps.jsonl --trust first.txt --details"), "that the previous keys have signed")
+	s.await("a proven expiry", func(context.Context) (bool, error) {
+		s.current("export --workspace brief --out brief.jsonl --to-time 0s --timeout 90s") // waits for the next tally
+		return strings.Contains(s.current("verify --file brief.jsonl --trust first.txt --expect-workspace brief"), "has expired"), nil
+	})
 }
 
 // checkVerifiers has the release's command and its verify.py check what this build writes.

@@ -241,7 +241,7 @@ test("receipts and extracts verify, unless they were changed", async () => {
 	await node.run("redact", "--workspace=proven", "--reason=test", "--yes");
 	assert.equal((await log.get(ack.sequence)).redacted, true);
 	const next = await take(log.streamExtract({ text: "büdget", previous: gzipSync(previous) }));
-	assert.equal((await verifyExtract(next.join(""), trust, { previous })).new?.redacted, 1);
+	assert.equal((await verifyExtract(next.join(""), trust, { previous, allowIncomplete: true })).new?.redacted, 1);
 	assert.match(next[0] ?? "", /\+steps/);
 	await assert.rejects(verifyExtract(next.join(""), trust, { previous, expect: { intact: true } }), { code: "expected" });
 	await assert.rejects(log.extract({ previous }), /has the filter text/);

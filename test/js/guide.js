@@ -44,7 +44,7 @@ await follow("docs/apps/typescript.md", "sed -i.whole '/Plan 25/d' log.jsonl && 
 
 const jestTest = `test("an extract verifies", async () => {
 	const node = await require("exonode/testing").startLedger();
-	await require("exonode/verify").verifyExtract(await node.client().extract(), await node.client().trust());
+	await require("exonode/verify").verifyExtract(await node.client({ workspace: "acme" }).extract(), await node.client().trust());
 	await node.stop();
 }, 60000);`;
 appendFileSync(join(cwd, "commonjs.spec.js"), jestTest);

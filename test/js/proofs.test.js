@@ -21,7 +21,7 @@ test("an extract meets an expectation only if it proves it", async (t) => {
 	assert.deepEqual([result.entries, result.proven?.workspace], [3, "acme"]);
 
 	const unmet = { name: "InvalidExtract", code: "expected" };
-	await assert.rejects(verifyExtract(await acme.extract(), trust, { expect }), unmet);
+	await assert.rejects(verifyExtract(await acme.extract({ complete: false }), trust, { expect }), unmet);
 	await assert.rejects(verifyExtract(extract, trust, { expect: { ...expect, workspace: "globex" } }), unmet);
 	await assert.rejects(verifyExtract(extract, trust, { expect: { ...expect, to: new Date("2200-01-01") } }), unmet);
 	for (const mistake of [undefined, { workspace: undefined }, { complet: true }]) {
@@ -43,22 +43,30 @@ test("erasable names disappear with their payload", async (t) => {
 	assert.deepEqual(await read(), [undefined, undefined, undefined]);
 });
 
-test("a test's ledger proves one complete extract after another", async (t) => {
+test("a check needs no precautions, and remembers the earlier ones", async (t) => {
 	const node = await startLedger();
 	t.after(() => node.stop());
 	const acme = node.client({ workspace: "acme" });
+	const trust = await acme.trust();
+	const extracts = [];
+	let memory;
 	for (const entries of range(3)) {
-		const extract = await acme.extract({ complete: true, timeoutMs: 50_000 }); // less than a cluster's gap between tallies
-		const result = await verifyExtract(extract, await acme.trust(), { expect: { workspace: "acme", complete: true } });
+		extracts.push(await acme.extract({ timeoutMs: 50_000 })); // less than a cluster's gap between tallies
+		const result = await verifyExtract(extracts[entries] ?? "", trust, { memory });
 		assert.equal(result.entries, entries);
+		assert.match(result.summary.join(" "), entries ? /^The log of acme is genuine .* 1 new event/ : /It has 0 events/);
+		memory = result.memory;
 		await acme.submit("doc.edit", entries);
 	}
+	await assert.rejects(verifyExtract(extracts[1] ?? "", trust, { memory }), { code: "inconclusive", message: /pass expect\.to/ });
+	const selection = await acme.extract({ kind: "doc.edit" });
+	await assert.rejects(verifyExtract(selection, trust), { code: "inconclusive", message: /pass allowIncomplete/ });
+	await assert.rejects(verifyExtract(selection, trust, { memory: "{" }), { code: "argument" });
 });
 
-test("the error says if a timeout is too short for a complete extract", async (t) => {
-	const acme = new Client({ addr: await serve(t, () => {}), workspace: "acme" });
-	await assert.rejects(acme.extract({ complete: true, timeoutMs: 1 }), { name: "Unavailable", message: /raise timeoutMs/ });
-	await assert.rejects(acme.extract({ timeoutMs: 1 }), { name: "Unavailable", hint: "" });
+test("a download ends with its timeout", async (t) => {
+	const acme = new Client({ addr: await serve(t, () => {}), workspace: "acme", timeoutMs: 1 });
+	await assert.rejects(acme.extract({ complete: true }), { name: "Unavailable", message: /after 1 ms/ });
 });
 
 test("an extract continues the previous one after an erasure, whatever its filter", async (t) => {
@@ -73,7 +81,7 @@ test("an extract continues the previous one after an erasure, whatever its filte
 	await node.run("redact", "--workspace=acme", "--actor=ann", "--others=include", "--reason=test", "--yes");
 	for (const [i, filter] of filters.entries()) {
 		const previous = before[i];
-		const result = await verifyExtract(await acme.extract({ ...filter, previous }), trust, { previous });
+		const result = await verifyExtract(await acme.extract({ ...filter, previous }), trust, { previous, allowIncomplete: true });
 		assert.equal(result.previous?.kept, 1, JSON.stringify(filter));
 	}
 });

@@ -276,7 +276,7 @@ func claimsTakeover(t *sim.T, n *sim.Node) {
 		t.Must(err)
 		r, err := extract.Verify(strings.NewReader(body), extract.Options{})
 		t.Must(err)
-		return lacking(r.Summary()[0], []string{"The log was recovered (the provider claims a takeover by a standby at "})
+		return lacking(r.Details()[0], []string{"The log was recovered (the provider claims a takeover by a standby at "})
 	})
 }
 

@@ -168,7 +168,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 		f := &x.search.Filter
 		x.awaited = &nodeapi.TallyQuery{Workspace: f.Workspace, From: f.TimeFrom, To: f.TimeTo, Size: size, Optional: !required}
 	}
-	if x.info.WithSteps && x.isForCustomer() && x.Reader.View().Expiry() != nil {
+	if x.info.WithSteps && x.isForCustomer() && mayHaveExpired(x.Reader.View().Expiry(), x.search.Filter.Workspace) {
 		x.info.ProvesExpiry = true
 		x.explanations.shares = &shares{prover: x.Tallies, workspace: x.search.Filter.Workspace}
 	}

@@ -14,6 +14,16 @@ import (
 // rootWait is how long an extract waits for a sweep's root. A leader of release 0.5.0 records none.
 const rootWait = 5 * time.Second
 
+// mayHaveExpired reports whether a sweep has a cut-off for a workspace. The extracts of other workspaces keep a format that
+// earlier verifiers read.
+func mayHaveExpired(expiry *chain.Expiry, workspace string) bool {
+	applies := func(r chain.Cutoff) bool {
+		named, _ := r.Selects()
+		return r.Before > 0 && (named == "" || named == workspace)
+	}
+	return slices.ContainsFunc(expiry.Sweeps(), func(s *chain.Sweep) bool { return slices.ContainsFunc(s.Rules, applies) })
+}
+
 // shares proves expiry in an extract of one workspace. The extract gets only the shares that explain one of its absences.
 type shares struct {
 	prover    nodeapi.Tallies
