@@ -177,8 +177,8 @@ func (h *Host) Used(t Turn) string {
 	return h.preferred() // Dial may have passed over t.ip
 }
 
-// Failed reports that an attempt has failed. If it returns true, another address is now preferred, and the caller must
-// stop using its open connections.
+// Failed reports that an attempt has failed. If it returns true, the next connection may go to another address, and the caller
+// must stop using its open ones. That includes a name with one address, which may have another by now.
 func (h *Host) Failed(t Turn) (moved bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -187,5 +187,7 @@ func (h *Host) Failed(t Turn) (moved bool) {
 	}
 	h.turn++
 	h.demote(h.preferred())
-	return len(h.addresses) > 1
+	_, err := netip.ParseAddr(h.name)
+	isName := err != nil
+	return isName
 }
