@@ -90,7 +90,6 @@ var markedArguments = map[string][]string{
 	"token list":        {"", "private-person"},
 	"token revoke":      {"0123456789abcdef"},
 	"trust export":      {""},
-	"trust forget":      {"--trust $TRUST"},
 	"trust follow":      {"--trust $TRUST --out newer.txt"},
 	"ui":                {"--print"},
 	"verify":            {""},

@@ -64,12 +64,12 @@ func TestOneCustomerNeverReachesAnother(t *testing.T) {
 func collectExtracts(t *testing.T, c *markedCluster, h *haul) {
 	trust := filepath.Join(t.TempDir(), "trust.txt")
 	c.must(t, "operator", "trust export --out "+trust)
-	for _, flags := range []string{"", "--steps", "--complete", "--complete --steps", "--kind shop.*"} {
+	for _, flags := range []string{"", "--steps=false", "--complete=false", "--complete=false --steps=false", "--kind shop.*"} {
 		file := filepath.Join(t.TempDir(), "acme.jsonl")
 		line := "export --workspace acme " + flags
 		h.add(line, c.must(t, "operator", line+" --out "+file))
 		h.addFiles(line, file)
-		verdict := c.must(t, "operator", "verify -o json --expect-workspace acme --trust "+trust+" --file "+file)
+		verdict := c.must(t, "operator", "verify -o json --allow-incomplete --expect-workspace acme --trust "+trust+" --file "+file)
 		h.add("verify", verdict)
 		if want := `"redacted": 2`; !bytes.Contains(verdict, []byte(want)) {
 			t.Errorf("%s: the verdict lacks %q:\n%s", line, want, verdict)

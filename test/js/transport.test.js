@@ -108,7 +108,7 @@ test("an extract that is cut off is fetched again, or ends its stream with an er
 		response.writeHead(200, answer.headers).end(answer.body.slice(0, -10));
 	});
 	const options = { addr: [cutting, node.addr], workspace: "none" };
-	assert.match(await node.client(options).extract(), /^{"format".*\n{"size".*}\n$/);
+	assert.match(await node.client(options).extract(), /^{"format".*\n({"(sequence|genesis|step)".*\n)*{"size".*}\n$/);
 	await assert.rejects(take(node.client(options).streamExtract()), /before the end/);
 });
 
