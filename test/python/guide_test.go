@@ -41,7 +41,8 @@ refund-17 b'{"cents":1250}'
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 	in := func(name string) string { return filepath.Join(a.dir, name) }
-	said := start(t).ask("command", in("tuesday.jsonl"), "--trust", in("trust.txt"), "--previous", in("monday.jsonl")).Said
+	said := start(t).ask("command", in("tuesday.jsonl"), "--trust", in("trust.txt"), "--previous", in("monday.jsonl"),
+		"--allow-incomplete", "--details", "--no-memory").Said
 	if !strings.Contains(said, "previous extract: 1 of its entries are in this one") {
 		t.Errorf("verify.py: %s", said)
 	}
