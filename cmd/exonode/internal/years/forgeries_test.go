@@ -31,7 +31,7 @@ func (c *customer) checkForgeries() {
 			c.refuses("a payload", 5, slices.Replace(slices.Clone(lines), i, i+1, payloadParts.ReplaceAllString(line, "")))
 		}
 		without := slices.Delete(slices.Clone(lines), i, i+1)
-		if isEvent && c.months%monthsPerYear == 0 {
+		if isEvent && c.months%monthsPerYear == monthsPerYear/2 { // growth measures at a year's end, and counts that week's commands
 			c.refuses("an event", 1, without)
 		}
 		if l.Step != "" && !slices.Contains(known, l.Step) && l.Step != steps[len(steps)-1] {
