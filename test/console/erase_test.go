@@ -157,7 +157,7 @@ func TestDownloadExtract(t *testing.T) {
 	o.p.click("Download…")
 	extract, file := o.p.download("Download extract"), filepath.Join(t.TempDir(), "extract.jsonl")
 	must(t, os.WriteFile(file, []byte(extract), 0o600))
-	if out := o.run("auditor", "verify", "--file", file); !strings.Contains(out, "customer/7") || !strings.Contains(out, " 4") {
+	if out := o.run("auditor", "verify", "--file", file, "--details"); !strings.Contains(out, "customer/7") || !strings.Contains(out, " 4") {
 		t.Errorf("verify says: %s", out)
 	}
 	o.p.looks("events-extract")
