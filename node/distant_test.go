@@ -58,7 +58,7 @@ func TestQuestionsWaitForFewRoundTrips(t *testing.T) {
 			{"a page", func() int { return len(n.page(page).Entries) }, limit, 2, 3},
 			{"a page in reverse", func() int { return len(n.page(page + "&reverse").Entries) }, limit, 2, 3},
 			{"a payload search", func() int { return n.listed("subject=plain&text=needle") }, count, 2, 3},
-			{"an extract", func() int { return n.extracted("subject=plain") }, count, 2, 3},
+			{"an extract", func() int { return n.extracted("subject=plain&steps=false") }, count, 2, 3}, // steps add entry 0
 			{"a preview by subject", preview(`{"selection":{"subject":"plain"}}`), count, 1, 3},
 			// A second search, of headers, counts what the text leaves of the subject.
 			{"a preview by text", preview(`{"selection":{"subject":"plain","text":"needle"}}`), count, 3, 3},

@@ -534,6 +534,13 @@ func (b *hangingBucket) hang() {
 	b.released = make(chan struct{})
 }
 
+// mend lets later requests through.
+func (b *hangingBucket) mend() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.released = nil
+}
+
 // release fails the requests for entries, so that the next caller can't share them. It reports whether there were any
 // since the previous call.
 func (b *hangingBucket) release() (asked bool) {

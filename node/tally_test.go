@@ -253,6 +253,7 @@ func TestTallyNeedsNoArchive(t *testing.T) {
 		if asked := n.bucket.release(); asked {
 			t.Error("the node asked the archive for entries")
 		}
+		n.bucket.mend()
 		<-time.After(time.Minute) // the node reads the steps by itself
 		n.bucket.hang()
 		p.proves(1, "acme", nil, nil) // without the log's first entry
