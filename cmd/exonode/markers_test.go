@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -69,7 +70,11 @@ func collectExtracts(t *testing.T, c *markedCluster, h *haul) {
 		line := "export --workspace acme " + flags
 		h.add(line, c.must(t, "operator", line+" --out "+file))
 		h.addFiles(line, file)
-		verdict := c.must(t, "operator", "verify -o json --allow-incomplete --expect-workspace acme --trust "+trust+" --file "+file)
+		verify := "verify -o json --allow-incomplete --expect-workspace acme --trust " + trust + " --file " + file
+		if strings.Contains(flags, "--steps=false") { // which leaves out the proof of expiry
+			verify += " --expect-kept 1s"
+		}
+		verdict := c.must(t, "operator", verify)
 		h.add("verify", verdict)
 		if want := `"redacted": 2`; !bytes.Contains(verdict, []byte(want)) {
 			t.Errorf("%s: the verdict lacks %q:\n%s", line, want, verdict)

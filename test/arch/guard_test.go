@@ -28,7 +28,7 @@ const (
 // TestHiddenEntryStaysHidden, try them. EntryOf only converts its argument.
 var givesEntries = []string{
 	"CallHistory.Verdict", "EndedRequest.Entry", "Reader.CallHistory", "Reader.Calls", "Reader.EndedRequest", "Reader.EntryOf",
-	"Reader.Record", "Reader.RecordUnless", "Reader.RequestEntry", "Reader.Scan", "Reader.Search", "Reader.Tally",
+	"Reader.PublicRoot", "Reader.Record", "Reader.RecordUnless", "Reader.RequestEntry", "Reader.Scan", "Reader.Search",
 	"RequestEntry.Call", "RequestEntry.Record",
 }
 
