@@ -17,6 +17,7 @@
  * @property {string} code  See docs/apps/BROWSER.md.
  * @property {string} message  A description for people.
  * @property {Evidence} [evidence]  Set if code is "equivocation".
+ * @property {Checkpoint & Extract} [result]  Set if code is "inconclusive".
  *
  * @typedef {object} Evidence  Two signed checkpoints of one log that contradict each other.
  * @property {string} trusted  The note that was trusted.
