@@ -12,11 +12,15 @@ import (
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
 	"github.com/exonode/exonode/internal/text/textfile"
+	"github.com/exonode/exonode/node/cluster/authority"
 	"github.com/exonode/exonode/transport"
 )
 
-// ClusterFormat is the format of cluster files.
-const ClusterFormat = "exonode-cluster/1"
+// The formats of cluster files. The second adds the authority.
+const (
+	ClusterFormat          = "exonode-cluster/1"
+	AuthorityClusterFormat = "exonode-cluster/2"
+)
 
 // ErrClusterFile is wrapped by every error about a cluster file's content. The operator must
 // copy the file again.
@@ -31,6 +35,8 @@ type ClusterFile struct {
 	// chain.GenesisHash.
 	Document []byte
 	Hash     chain.Hash
+	// Authority signs the certificates of the API. It may be nil.
+	Authority *authority.Authority
 }
 
 // clusterJSON is the file's content. The document is a string, so tools that format JSON don't
@@ -39,6 +45,8 @@ type clusterJSON struct {
 	Format  string `json:"format"`
 	Secret  string `json:"secret"`
 	Genesis string `json:"genesis"`
+
+	Authority *authority.Stored `json:"authority,omitempty"`
 }
 
 // NewClusterFile checks the genesis document and combines it with a secret.
@@ -61,19 +69,33 @@ func ParseClusterFile(b []byte) (*ClusterFile, error) {
 	if _, err := d.Token(); err != io.EOF {
 		return nil, fmt.Errorf("%w: it has more than one JSON value", ErrClusterFile)
 	}
-	if c.Format != ClusterFormat {
-		return nil, fmt.Errorf("%w: its format is %q, and this version of exonode reads %q", ErrClusterFile, c.Format, ClusterFormat)
+	if c.Format != ClusterFormat && c.Format != AuthorityClusterFormat {
+		return nil, fmt.Errorf("%w: its format is %q, and this version of exonode reads %q and %q", ErrClusterFile, c.Format, ClusterFormat, AuthorityClusterFormat)
 	}
 	secret, err := transport.ParseSecret(c.Secret)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrClusterFile, err)
 	}
-	return NewClusterFile(secret, []byte(c.Genesis))
+	file, err := NewClusterFile(secret, []byte(c.Genesis))
+	if err != nil || c.Authority == nil {
+		return file, err
+	}
+	if file.Authority, err = c.Authority.Load(); err != nil {
+		return nil, fmt.Errorf("%w: the authority: %w", ErrClusterFile, err)
+	}
+	return file, nil
 }
 
 // Encode returns the file's content.
-func (c *ClusterFile) Encode() ([]byte, error) {
-	b, err := json.MarshalIndent(clusterJSON{Format: ClusterFormat, Secret: c.Secret.Reveal(), Genesis: string(c.Document)}, "", "  ")
+func (c *ClusterFile) Encode() (_ []byte, err error) {
+	content := clusterJSON{Format: ClusterFormat, Secret: c.Secret.Reveal(), Genesis: string(c.Document)}
+	if c.Authority != nil {
+		content.Format = AuthorityClusterFormat
+		if content.Authority, err = c.Authority.Store(); err != nil {
+			return nil, err
+		}
+	}
+	b, err := json.MarshalIndent(content, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrClusterFile, err)
 	}
@@ -83,9 +105,12 @@ func (c *ClusterFile) Encode() ([]byte, error) {
 // maxClusterFile is large enough for any genesis document, however it is escaped.
 const maxClusterFile = 8 * fsm.MaxGenesisSize
 
+// ReadClusterFile returns the text of a cluster file, for ParseClusterFile.
+func ReadClusterFile(path string) ([]byte, error) { return smallfile.Text(path, maxClusterFile) }
+
 // LoadClusterFile reads a cluster file.
 func LoadClusterFile(path string) (*ClusterFile, error) {
-	b, err := smallfile.Text(path, maxClusterFile)
+	b, err := ReadClusterFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read cluster file: %w", err)
 	}

@@ -78,7 +78,7 @@ func TestParseClusterFile(t *testing.T) {
 		"no JSON":          []byte("exonode"),
 		"cut short":        good[:len(good)-5],
 		"more behind":      append(good[:len(good):len(good)], "{}"...),
-		"another format":   replace("exonode-cluster/1", "exonode-cluster/2"),
+		"another format":   replace("exonode-cluster/1", "exonode-cluster/3"),
 		"an unknown field": replace(`"format"`, `"more": 1, "format"`),
 		"a wrong type":     replace(`"exonode-cluster/1"`, `1`),
 		"no secret":        replace(`"secret": "`, `"secret": "x`),

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/internal/faults/probe"
 	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/logging"
+	"github.com/exonode/exonode/node/cluster/authority"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/forward/webhook"
 	"github.com/exonode/exonode/node/ledger"
@@ -156,6 +157,8 @@ type Discovery struct {
 type API struct {
 	Listen string
 	TLS    *tls.Config `json:"-"`
+	// Issuer is set if TLS has its certificates from the cluster's own authority.
+	Issuer *authority.Issuer `json:"-"`
 	// Insecure allows an API without TLS beyond loopback. If the cluster has no principals,
 	// anyone who can reach it can do everything.
 	Insecure bool

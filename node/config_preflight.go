@@ -50,6 +50,9 @@ func (c Config) CheckData() (state DataState, err error) {
 		return state, err
 	}
 	state.Secret = secret
+	if err := checkAuthority(c.API.Issuer, d, d.IntactFiles(), c.Files.Time()); err != nil {
+		return state, err
+	}
 	if restored, _ := judgeSecret(d, c.Cluster.Secret); restored != nil && restored.Founder { // readSecret had any error
 		state.Used = true
 	}

@@ -94,6 +94,12 @@ func (n *network) listen(share conns.Shares, gate *copies.CommitGate) (err error
 	if n.secret, err = openSecret(n); err != nil {
 		return err
 	}
+	if err := checkAuthority(n.cfg.API.Issuer, n.store.dir, n.store.dir.Files(), n.cfg.Files.Time()); err != nil {
+		return err
+	}
+	if err := n.rememberAuthority(); err != nil {
+		return err
+	}
 	if err := n.openCopies(gate); err != nil {
 		return err
 	}

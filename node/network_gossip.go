@@ -52,7 +52,9 @@ func (n *network) openGossip() (self membership.Member, err error) {
 		return self, err
 	}
 	config.Advertise = netip.AddrPortFrom(ip, bind.Port())
+	n.nameAPI(context.Background(), host, true)
 	config.Meta = n.metaAt(host)
+	n.own.announcedAPI = config.Meta.APIAddr
 	if n.lineage.own, err = n.store.recoveredBy(); err != nil {
 		return self, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/cluster/authority"
 )
 
 const (
@@ -36,7 +37,13 @@ type ownAddress struct {
 
 	caller atomic.Pointer[netip.Addr] // the last node that said hello, or nil
 	gossip netip.Addr                 // from boundGossip; never changes
-	moving sync.Mutex                 // serialises announce
+
+	moving       sync.Mutex // serialises announce, and guards announcedAPI
+	announcedAPI string
+
+	apiName atomic.Pointer[apiName] // from nameAPI, or nil
+	// authority is the one that the data directory has, from rememberAuthority.
+	authority *authority.Authority
 }
 
 // report notes that peers reach the node at ip. They may disagree, so an address stays while one of them confirms it.
@@ -156,14 +163,19 @@ func (n *network) metaAt(host string) membership.Meta {
 func (n *network) runAddress(ctx context.Context) error {
 	var seen netip.Addr
 	for check := 1; wait.For(ctx, addressEvery); check++ {
-		host, ip, err := n.advertisedHost(ctx, check%resolveEvery == 0)
+		resolve := check%resolveEvery == 0
+		host, ip, err := n.advertisedHost(ctx, resolve)
 		// A single check may fall between two addresses, so wait until two checks agree.
 		if err == nil && ip == seen {
+			n.nameAPI(ctx, host, resolve || check == 2)
 			if err := n.announce(host, ip); err != nil {
 				return err
 			}
 		}
 		seen = ip
+		if err := n.rememberAuthority(); err != nil {
+			n.log.Warn("failed to store the new authority's certificate; will retry", "error", err)
+		}
 	}
 	return nil
 }
@@ -192,25 +204,35 @@ func (n *network) announce(host string, ip netip.Addr) error {
 	defer n.own.moving.Unlock()
 	before := n.handler.Self()
 	meta := n.metaAt(host)
-	if meta.PeerAddr == before.PeerAddr && ip == n.gossip.Addr().Addr() {
+	if meta.PeerAddr == before.PeerAddr && meta.APIAddr == n.own.announcedAPI && ip == n.gossip.Addr().Addr() {
 		return nil
 	}
 	if err := n.gossip.Move(ip, meta); err != nil {
 		n.log.Warn("failed to move gossip to the host's new address; will retry", "address", ip, "error", err)
 		return nil
 	}
+	n.own.announcedAPI = meta.APIAddr
 	n.handler.Move(meta.PeerAddr, n.gossip.Addr().String())
-	n.log.Info("host address changed", "before", before.PeerAddr, "now", meta.PeerAddr)
+	n.log.Info("host address changed", "before", before.PeerAddr, "now", meta.PeerAddr, "api", meta.APIAddr)
 	return n.recordNetwork()
 }
 
-// apiAddrAt returns the address where clients reach the API, given the host that peers use.
-func (n *network) apiAddrAt(host string) string {
+// apiHostAt returns the host at which the API listens for others, given the host that peers use.
+func (n *network) apiHostAt(peerHost string) string {
 	a := n.apiListener.Addr().(*net.TCPAddr)
 	if a.IP.IsUnspecified() {
-		return net.JoinHostPort(host, strconv.Itoa(a.Port))
+		return peerHost
 	}
-	return a.String()
+	return (&net.IPAddr{IP: a.IP, Zone: a.Zone}).String()
+}
+
+// apiAddrAt returns the address where clients reach the API, given the host that peers use.
+func (n *network) apiAddrAt(peerHost string) string {
+	host := n.apiHostAt(peerHost)
+	if named := n.own.apiName.Load(); named != nil && named.address == host {
+		host = cmp.Or(named.name, host)
+	}
+	return net.JoinHostPort(host, strconv.Itoa(n.apiListener.Addr().(*net.TCPAddr).Port))
 }
 
 // APIAddr returns the address where clients reach this node, as host:port.

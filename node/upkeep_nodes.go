@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
+	"github.com/exonode/exonode/node/cluster/authority"
 	"github.com/exonode/exonode/node/upkeep/runout"
 )
 
@@ -20,7 +21,9 @@ func (u *upkeep) ownNode() runout.Node {
 	node.Rotations, _ = u.checkpoints.OwnKeys()
 	dates := u.cfg.Files.Dates()
 	fromFiles := slices.ContainsFunc(dates, func(d reread.Dated) bool { return d.Serves })
-	if c := certificate(u.cfg.API.TLS); c != nil && !fromFiles {
+	if issuer := u.cfg.API.Issuer; issuer != nil { // it renews the node's own certificate
+		node.Authority = describeAuthority(issuer.Authority(), u.cfg.Files.Time())
+	} else if c := certificate(u.cfg.API.TLS); c != nil && !fromFiles {
 		dates = append(dates, certfile.ServerDates(c, "the API's certificate", "", u.faults.Now())...)
 	}
 	destinations := u.cfg.Forward
@@ -37,6 +40,15 @@ func (u *upkeep) ownNode() runout.Node {
 		}
 	}
 	return node
+}
+
+func describeAuthority(a *authority.Authority, now time.Time) *runout.Authority {
+	c := a.Certificate()
+	described := &runout.Authority{Name: c.Subject.CommonName, Period: runout.Validity(c)}
+	for _, earlier := range a.Earlier(now) {
+		described.Earlier = append(described.Earlier, runout.Validity(earlier))
+	}
+	return described
 }
 
 // askNodes asks the other members about themselves, unless that was done within maxAge. A member that doesn't respond

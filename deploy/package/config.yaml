@@ -6,7 +6,9 @@ hooks: /etc/exonode/hooks.yaml
 # seeds: [host1, host2, host3]
 # bootstrap-expect: 3
 
-# To serve clients on other hosts:
+# To serve clients on other hosts. The node then issues its own TLS certificate:
 # api-listen: 0.0.0.0:7482
+
+# To use your own certificate instead:
 # tls-cert: /etc/exonode/tls.crt
 # tls-key: /etc/exonode/tls.key

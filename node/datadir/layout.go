@@ -26,6 +26,7 @@ const (
 	WitnessKeyFile     = KeysDir + "/witness.key"
 	WitnessHistoryFile = SignedDir + "/witness.json"
 	SecretFile         = "secret.json"
+	AuthorityFile      = "authority.crt"
 	RetiredFile        = "retired.json"
 	SpareClusterFile   = "cluster.json"
 	PurgedFile         = "purged.json"
@@ -356,6 +357,13 @@ func init() { // the rows' functions use layout
 			note:    ", then fetched from a peer",
 			voters:  2,
 			repair:  (*Dir).repairSecret,
+		},
+		{
+			paths:   AuthorityFile,
+			purpose: "the certificate of the authority from which the node last issued its own",
+			stays:   true,
+			summed:  true,
+			remedy:  damage.Reset,
 		},
 		{
 			paths:   PurgedFile,

@@ -22,7 +22,7 @@ func CheckListen(addr string, tls, riskAccepted bool) error {
 		Code:    api.Precondition,
 		Field:   "api.listen",
 		Message: fmt.Sprintf("refusing to serve the API on %s without TLS", addr),
-		Hint:    "set --tls-cert and --tls-key, listen on 127.0.0.1, or pass --api-insecure to allow plaintext",
+		Hint:    "give the cluster file an authority with `exonode cluster rotate-authority`, set --tls-cert and --tls-key, listen on 127.0.0.1, or pass --api-insecure to allow plaintext",
 	}
 }
 

@@ -18,7 +18,7 @@ func TestNodeFollowsFilesThroughItsSet(t *testing.T) {
 		"node/forward/file.go smallfile.Text":                        "likewise",
 		"internal/network/certfile/certfile.go reread.Load(nil":      "only judges a certificate, whose replacement is recorded",
 		"internal/network/idtoken/kubernetes.go smallfile.Text":      "recorded by watchKubernetesAccount",
-		"node/clusterfile.go smallfile.Text":                         "read once",
+		"node/clusterfile.go smallfile.Text":                         "read once, or called by package reread",
 	}
 	folders := []string{
 		"node", "internal/bucket", "internal/network/certfile", "internal/network/idtoken",

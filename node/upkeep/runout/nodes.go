@@ -11,6 +11,8 @@ import (
 type Node struct {
 	Name         string
 	Certificates []Certificate `json:",omitempty"`
+	// Authority is set if the node issues its own certificate.
+	Authority *Authority `json:",omitempty"`
 	// Rotations counts the rotations of its keys.
 	Rotations int `json:",omitempty"`
 	// GuardsOperations is always set. Without it, a node of 0.5.0 concludes that this one rotates and promotes without a permit.

@@ -73,7 +73,7 @@ type Use struct {
 // List returns what needs attention now: warnings first, and then by kind and date.
 func List(in Input) []Item {
 	p := newPeople(&in)
-	items := slices.Concat(p.dueDuties(), nodeItems(&in), p.dueCredentials(), p.dueGrants(), fullLimits(&in))
+	items := slices.Concat(p.dueDuties(), authorityItems(&in), nodeItems(&in), p.dueCredentials(), p.dueGrants(), fullLimits(&in))
 	rank := func(i Item) int {
 		if i.Warning {
 			return -1
@@ -90,7 +90,7 @@ func List(in Input) []Item {
 var namelessProblems = map[Kind]string{
 	Administrators:    "the administrators are locked out, or will be once their tokens expire",
 	Approvers:         "too few people can approve some requests, or will be able to once their tokens expire",
-	NodeCertificate:   "a node's certificate expires soon, or has expired",
+	NodeCertificate:   "a node's certificate or its authority must be replaced",
 	Token:             "a token that is in use expires soon, or has expired",
 	ClientCertificate: "a client certificate that is in use expires soon, or has expired",
 	Grant:             "a grant that is in use expires soon",

@@ -168,6 +168,8 @@ func split(err error) (text, hint string) {
 	}
 	if wrongPort(err) {
 		hint = "check the port in --addr: the API's port is 7482 by default; if the address is a proxy's, check that the proxy reaches the nodes"
+	} else if wrongCertificate(err) {
+		hint = certificateHint(err)
 	} else if !isIncomplete {
 		hint = HintOf(err)
 	}

@@ -164,7 +164,7 @@ func sortOfText(b []byte) fileSort {
 		return sortExport
 	case strings.HasPrefix(head.Format, "exonode-extract/"):
 		return sortExtract
-	case head.Format == node.ClusterFormat:
+	case head.Format == node.ClusterFormat, head.Format == node.AuthorityClusterFormat:
 		return sortCluster
 	case begins("c2sp.org/tlog-proof"):
 		return sortReceipt

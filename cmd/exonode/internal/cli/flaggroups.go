@@ -22,7 +22,7 @@ var FlagGroups = map[string][]FlagGroup{
 	"dev":          {commonFlags("nodes data-dir port policy principals tls")},
 	"export":       {commonFlags("out format from to workspace complete"), filterGroup()},
 	"hold add":     {commonFlags("reason workspace person dry-run"), filterGroup()},
-	"init":         {commonFlags("people protect policy name out")},
+	"init":         {commonFlags("people hosts protect policy name out")},
 	"list":         {commonFlags("kind actor subject workspace from-time limit reverse"), filterGroup()},
 	"redact":       {commonFlags("person subject reason dry-run"), filterGroup()},
 	"serve":        nodeFlags,
@@ -45,7 +45,8 @@ var FlagGroups = map[string][]FlagGroup{
 
 // nodeFlags has all settings of a node.
 var nodeFlags = []FlagGroup{
-	commonFlags("cluster data-dir name bootstrap-expect seeds mdns api-listen tls-cert tls-key"),
+	commonFlags("cluster data-dir name bootstrap-expect seeds mdns api-listen"),
+	flagGroup("TLS", "tls-names tls-cert tls-key"),
 	flagGroup("Peers", "advertise peer-listen gossip-listen standby"),
 	flagGroup("Access", "api-insecure api-open private-metrics public-log without-token kubernetes-account"),
 	flagGroup("Storage", "archive archive-lock local-window segment-age scrub-interval no-repair"),

@@ -29,8 +29,10 @@ func (a *App) ReachNode(ctx context.Context, c *client.Client, node string) (*cl
 	}
 
 	// If the node is at one of --addr, use that address.
+	var last error // of the announced address
 	for _, addr := range append(c.Addresses(), a.WithScheme(m.APIAddr)) {
 		of, s, err := a.ConnectNode(ctx, addr)
+		last = err
 		if err != nil {
 			continue
 		}
@@ -40,6 +42,10 @@ func (a *App) ReachNode(ctx context.Context, c *client.Client, node string) (*cl
 		if err := of.Close(); err != nil {
 			return nil, client.Status{}, err
 		}
+	}
+	if wrongCertificate(last) {
+		return nil, client.Status{}, Failf(CodeUnreachable, "add the node to --addr, by a name that its certificate has, and check --tls-ca",
+			"can't reach node %s at %s, the address that it announces: %s", NodeTitle(m), m.APIAddr, WhyNoAnswer(last))
 	}
 	why := "it has announced no address for clients"
 	if m.APIAddr != "" {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/founders"
 	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/node/cluster/authority"
 )
 
 // secretFlags name files that hold a secret.
@@ -95,9 +96,12 @@ func keyText(key ed25519.PrivateKey) ([]byte, error) {
 }
 
 // CreateCredentials writes NAME.token and NAME.key for each principal into a new directory. They belong to
-// a group, since they are useless until a chain names them.
-func CreateCredentials(g *outfile.Group, dir string, all []founders.Credentials) (err error) {
+// a group, since they are useless until a chain names them. It adds the certificate of ca, unless that is nil.
+func CreateCredentials(g *outfile.Group, dir string, all []founders.Credentials, ca *authority.Authority) (err error) {
 	files := map[string][]byte{outfile.IgnoreFile: []byte(outfile.IgnoreAll)}
+	if ca != nil {
+		files[AuthorityFile] = ca.PEM()
+	}
 	for _, c := range all {
 		if c.SignsIn {
 			continue

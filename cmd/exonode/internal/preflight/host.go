@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/internal/files/outfile"
@@ -17,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/host/hostinfo"
 	"github.com/exonode/exonode/internal/network/conns"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/cluster/authority"
 	"github.com/exonode/exonode/node/ledger"
 )
 
@@ -87,6 +89,27 @@ func Certificate(c *x509.Certificate, host string, now time.Time) Finding {
 		return Warning(check, "add "+host+" to the certificate's subjectAltName", "it is not valid for %s, the host that the node advertises", host)
 	}
 	return Passed(check, "valid until %s", until)
+}
+
+// Authority checks the cluster's authority, for a node that issues its own certificate. advertise is the value of --advertise.
+func Authority(a *authority.Authority, hostname, advertise string, now time.Time) Finding {
+	const check, replace = "certificate", "exonode cluster rotate-authority"
+	c := a.Certificate()
+	until := c.NotAfter.UTC().Format(time.RFC3339)
+	switch {
+	case now.After(c.NotAfter):
+		return failed(check, "replace it with `"+replace+"`", "the cluster's authority expired at %s", until)
+	case now.Before(c.NotBefore):
+		return failed(check, "correct the clock", "the cluster's authority is not valid before %s", c.NotBefore.UTC().Format(time.RFC3339))
+	case advertise != "" && !a.Covers(advertise):
+		return Warning(check, "add it with `"+replace+" --hosts HOST`", "the cluster's authority can't vouch for %s, the host that the node advertises", advertise)
+	}
+	names := a.Hosts()
+	if a.Covers(hostname) && !slices.Contains(names, hostname) {
+		names = append(names, hostname)
+	}
+	return Passed(check, "the node issues its own certificate, for %s; the cluster's authority is valid until %s",
+		strings.Join(append(names, "localhost and its private addresses"), ", "), until)
 }
 
 // Memory checks the memory limit. 0 means none.

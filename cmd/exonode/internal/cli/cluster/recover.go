@@ -159,7 +159,7 @@ func (v *recoveryView) run(cfg node.RecoverConfig, dir string, secrets []founder
 		err = g.Undo()
 	}
 	if err == nil && v.Credentials != "" {
-		if err = cli.CreateCredentials(g, dir, secrets); err != nil {
+		if err = cli.CreateCredentials(g, dir, secrets, nil); err != nil {
 			err = errors.Join(err, g.Undo())
 		}
 	}

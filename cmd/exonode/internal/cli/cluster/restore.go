@@ -25,7 +25,7 @@ func restoreBackupCommand(a *cli.App) *cobra.Command {
 	cfg := node.RestoreConfig{Now: time.Now}
 	var dirs []string
 	var followed followedFlags
-	var policy, backend, file string
+	var policy, backend, file, oldFile string
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP...",
 		Short: "Build data directories from a backup",
@@ -91,6 +91,9 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			if v.File, err = chooseClusterFile(&cfg, file, dirs[0]); err != nil {
 				return err
 			}
+			if err := v.File.chooseAuthority(a, oldFile); err != nil {
+				return err
+			}
 			if v.Nodes, err = restore(cmd.Context(), a, cfg, dirs, file); err != nil {
 				return err
 			}
@@ -106,6 +109,7 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 	flags := cmd.Flags()
 	flags.StringArrayVar(&dirs, "data-dir", nil, "empty data `directory` of a new node; repeatable")
 	flags.StringVar(&file, "cluster", "", "cluster `file` to check; if it is missing, it is written with a new secret")
+	flags.StringVar(&oldFile, "authority-from", "", "old cluster `file`, whose clients keep working with the new file's certificate authority")
 	flags.BoolVar(&cfg.Join, "join", false, "don't create a founder, because you restore it on another host")
 	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened"+cli.Permanent)
 	flags.StringVar(&backend, "raft-log", "", "storage for Raft's log: wal (the default) or boltdb")

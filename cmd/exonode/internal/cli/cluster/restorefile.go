@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/cluster/authority"
 	"github.com/exonode/exonode/node/cluster/rotation"
 	"github.com/exonode/exonode/node/datadir"
 )
@@ -27,6 +29,9 @@ type restoredFile struct {
 	// spare is set if the user named no file, and may still have the cluster's own.
 	spare   bool
 	missing bool
+	// authority is that of a new file. inherited is set if the clients of an old file keep working with it.
+	authority *authority.Authority
+	inherited bool
 }
 
 // chooseClusterFile checks the file that --cluster names, or else chooses one in the founder's directory. It
@@ -64,6 +69,35 @@ func chooseClusterFile(cfg *node.RestoreConfig, path, founder string) (*restored
 	return f, nil
 }
 
+// chooseAuthority makes the certificate authority of a new file. old is the value of --authority-from.
+func (f *restoredFile) chooseAuthority(a *cli.App, old string) (err error) {
+	switch {
+	case !f.missing && old != "":
+		return cli.Usagef("--authority-from is for a new cluster file: set --cluster to a file that doesn't exist yet")
+	case !f.missing:
+		return nil
+	case old == "":
+		f.authority, err = a.NewAuthority("restored cluster", nil)
+		return err
+	}
+	c, err := node.LoadClusterFile(old)
+	switch {
+	case err != nil:
+		return cli.Misuse(cli.CodeClusterFile, "", fmt.Errorf("--authority-from: %w", err))
+	case !bytes.Equal(c.Document, f.heritage.Document):
+		return cli.Misuse(cli.CodeClusterFile, "", fmt.Errorf("--authority-from: %s belongs to another cluster than the backup", old))
+	case c.Authority == nil:
+		return cli.Misuse(cli.CodeClusterFile, "omit --authority-from", fmt.Errorf("%s has no certificate authority", old))
+	}
+	f.inherited = true
+	f.authority, err = c.Authority.Replace(nil, a.Files.Time())
+	if errors.Is(err, authority.ErrTooManyEarlier) { // that must not stop a restore
+		a.Note("warning: only the clients that have the ca.crt of %s keep working, and not those with earlier ones", old)
+		f.authority, err = c.Authority.WithoutEarlier().Replace(nil, a.Files.Time())
+	}
+	return err
+}
+
 // create writes the file if it is missing. Call it after the restore: a data directory must be empty before.
 func (f *restoredFile) create() error {
 	if !f.missing {
@@ -71,6 +105,7 @@ func (f *restoredFile) create() error {
 	}
 	c, err := node.RenewClusterFile(f.heritage.Document)
 	if err == nil {
+		c.Authority = f.authority
 		err = node.CreateClusterFile(f.Path, c)
 	}
 	if err != nil {
@@ -95,6 +130,12 @@ func (f *restoredFile) advise(p *cli.Page, first datadir.Restored) {
 		p.Printf("\nStart the founder:\n")
 	}
 	p.Printf("  %s\nStart the other nodes with a copy of the same file, and with --seeds or --mdns. Keep it secret.\n", serve)
+	if f.inherited {
+		p.Printf("\n%s\n", afterNewAuthority(f.Path))
+	} else if f.Created {
+		p.Printf("\nThe new file also has a new certificate authority. If your nodes issue their own certificates from it,\n"+
+			"clients need its %s:\n  %s\nTo let it vouch for your hosts' names, first run `exonode cluster rotate-authority --hosts`.\n", cli.AuthorityFile, printAuthority(f.Path))
+	}
 	if f.Unchecked {
 		p.Printf("\nWarning: an earlier release rotated the secret, and did not record which one it retired.\nNodes can't refuse that one. If in doubt, use a cluster file with a new secret.\n")
 	}

@@ -14,16 +14,21 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/cluster/authority"
 )
 
 func rotateSecretCommand(a *cli.App) *cobra.Command {
 	var file, out string
+	var switched bool
 	cmd := &cobra.Command{
 		Use:   "rotate-secret",
 		Short: "Rotate the cluster's secret",
 		Long: `Write a cluster file with a new secret, and switch the running nodes to that secret. Nodes
 can then no longer join with the old file. Every member gets the new secret, so first
 remove any member that you don't trust.
+
+The new file also has a new certificate authority, since the old file has its key. Nodes
+use that once you have copied the file to their hosts.
 
 You need the operator role and the current cluster file, and the cluster needs a quorum.
 
@@ -35,28 +40,31 @@ file. Repeat it once the request is approved.`,
 		Example: "  exonode cluster rotate-secret --cluster cluster.json --out cluster-new.json",
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
-			return rotateSecret(ctx, &a.Printer, c, file, out)
+			return rotateSecret(ctx, a, c, file, out, switched)
 		}),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&file, "cluster", "cluster.json", "current cluster `file`")
 	cli.MarkSettings(flags)
 	flags.StringVar(&out, "out", "cluster-new.json", "new cluster `file`")
+	clientsSwitchedFlag(cmd, &switched)
 	return cmd
 }
 
-func rotateSecret(ctx context.Context, pr *cli.Printer, c *client.Client, file, out string) error {
-	current, err := node.LoadClusterFile(file)
+func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out string, switched bool) error {
+	current, err := loadCurrentFile(file)
 	if err != nil {
-		return cli.Misuse(cli.CodeClusterFile, "set --cluster to the current cluster file", err)
+		return err
 	}
 	members, err := c.Members(ctx)
 	if err != nil {
 		return err
 	}
 	// The file is on disk before any node uses its secret.
-	next, created, err := nextClusterFile(current, out)
-	if err != nil {
+	next, created, err := nextClusterFile(a, current, out, switched)
+	if errors.Is(err, authority.ErrTooManyEarlier) {
+		return err
+	} else if err != nil {
 		return cli.Misuse(cli.CodeClusterFile, "set --out to a new file", err)
 	}
 	missing, err := c.RotateSecret(ctx, current.Secret.Reveal(), next.Secret.Reveal())
@@ -76,12 +84,15 @@ func rotateSecret(ctx context.Context, pr *cli.Printer, c *client.Client, file, 
 			results = append(results, r)
 		}
 	}
-	pr.WarnOfGit(out)
+	a.WarnOfGit(out)
 	last := "The old file admits no new nodes. Replace it with " + out + " on every host; no restart is needed."
 	if !created { // the caller may have meant to retire that file's secret
 		last += "\n" + out + " already existed, and its secret is the one in force. To retire it, pass that file with --cluster, and a new name with --out."
 	}
-	return showNodes(pr, map[string]any{"file": out, "created": created, "nodes": results}, results, "has the new secret", last)
+	if next.Authority != nil {
+		last += "\n" + afterNewAuthority(out)
+	}
+	return showNodes(&a.Printer, map[string]any{"file": out, "created": created, "nodes": results}, results, "has the new secret", last)
 }
 
 // noNodeHasSecret reports whether a rotation was refused before it began.
@@ -91,7 +102,7 @@ func noNodeHasSecret(err error) bool {
 }
 
 // nextClusterFile creates a cluster file with a new secret, or reads the one that an earlier attempt created.
-func nextClusterFile(current *node.ClusterFile, path string) (next *node.ClusterFile, created bool, err error) {
+func nextClusterFile(a *cli.App, current *node.ClusterFile, path string, switched bool) (next *node.ClusterFile, created bool, err error) {
 	next, err = node.LoadClusterFile(path)
 	if err == nil && next.Hash != current.Hash {
 		return nil, false, errors.New(path + " belongs to another cluster")
@@ -101,6 +112,11 @@ func nextClusterFile(current *node.ClusterFile, path string) (next *node.Cluster
 	}
 	if next, err = node.RenewClusterFile(current.Document); err != nil {
 		return nil, false, err
+	}
+	if current.Authority != nil {
+		if next.Authority, err = replaceAuthority(a, current.Authority, nil, switched); err != nil {
+			return nil, false, err
+		}
 	}
 	return next, true, node.CreateClusterFile(path, next)
 }

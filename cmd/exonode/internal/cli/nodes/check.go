@@ -94,6 +94,9 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 	if f.pair != nil {
 		found = append(found, preflight.Certificate(f.pair.Certificate().Leaf, f.advertise, time.Now()))
 	}
+	if cfg.API.Issuer != nil {
+		found = append(found, checkIssuer(cfg.API.Issuer, f.advertise))
+	}
 	found = append(found, preflight.Ports(f.peer, f.gossip, f.api, f.pprof)...)
 	found = append(found, preflight.FileLimit(conns.FileLimit()), preflight.Memory(cfg.MemoryLimit))
 	if f.data != "" {

@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/cluster/authority"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -32,7 +33,9 @@ type initFlags struct {
 	people, protect                     string
 	principals, memberFiles             bool
 	erasableNames, namesChosen          bool
-	named                               []string
+	named, hosts                        []string
+	// authority is made from name and hosts.
+	authority *authority.Authority
 }
 
 func initCommand(a *cli.App) *cobra.Command {
@@ -79,7 +82,10 @@ principal, such as ci, that principal gets no files either. It may submit events
   exonode init --policy policy.yaml
   exonode init --principal alice=operator,approver --principal ci=submitter --environment development`,
 		Args: cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if f.authority, err = a.NewAuthority(f.name, f.hosts); err != nil {
+				return err
+			}
 			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, cmd.Flags().Changed)
 			f.namesChosen = cmd.Flags().Changed("erasable-names")
 			if cmd.Flags().Changed("people") || cmd.Flags().Changed("protect") {
@@ -102,6 +108,7 @@ principal, such as ci, that principal gets no files either. It may submit events
 	flags.StringVar(&f.people, "people", "", "`names` of the people who run the cluster, such as ann,bob,cho; needs --protect")
 	flags.StringVar(&f.protect, "protect", "", "`kinds` of events that need approval, separated by commas, or none; needs --people")
 	flags.BoolVar(&f.erasableNames, "erasable-names", true, "erase the actor and the subject of an event with its payload")
+	flags.StringSliceVar(&f.hosts, "hosts", nil, "`names` or public addresses by which clients reach the nodes, for their certificates; separated by commas")
 	flags.StringVar(&f.out, "out", "cluster.json", "output `file`")
 	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role, each with two secret files; for scripts and tests")
 	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
@@ -291,7 +298,7 @@ func writeCluster(f *initFlags, c *node.ClusterFile, credentials []founders.Cred
 		err = g.Create(f.policy, document, 0o666)
 	}
 	if err == nil && len(credentials) > 0 {
-		err = cli.CreateCredentials(g, f.dir, credentials)
+		err = cli.CreateCredentials(g, f.dir, credentials, c.Authority)
 	}
 	if err == nil {
 		if err = node.CreateClusterFile(f.out, c); errors.Is(err, fs.ErrExist) {
@@ -311,6 +318,7 @@ func createCluster(pr *cli.Printer, f *initFlags, policy *gates.Policy, principa
 	if err != nil {
 		return err
 	}
+	c.Authority = f.authority
 	if err := writeCluster(f, c, credentials, document); err != nil {
 		return err
 	}

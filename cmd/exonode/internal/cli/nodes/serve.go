@@ -3,7 +3,6 @@ package nodes
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -37,7 +36,7 @@ import (
 type serveFlags struct {
 	data, cluster, name            string
 	peer, gossip, advertise, api   string
-	seeds                          []string
+	seeds, tlsNames                []string
 	mdns                           bool
 	expect                         int
 	tlsCert, tlsKey                string
@@ -119,6 +118,9 @@ docs/run/deploy.md.`,
 			for _, w := range preflight.MistakenDirectories(cfg.Forward) {
 				logger.Warn(w.Message)
 			}
+			if cfg.API.Issuer != nil {
+				logFinding(logger, checkIssuer(cfg.API.Issuer, f.advertise))
+			}
 			if cfg.Rehearsal {
 				logger.Warn("this is a rehearsal: the node accepts no events, and ignores the settings for forwarding, the webhook, witnesses and the archive",
 					"hint", "to serve applications from a restored backup, restart it without --rehearsal")
@@ -181,14 +183,15 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.peer, "peer-listen", "0.0.0.0:7480", "`address` for other nodes (TCP)")
 	flags.StringVar(&f.gossip, "gossip-listen", "0.0.0.0:7481", "`address` for gossip, by which nodes keep track of each other (TCP and UDP)")
 	flags.StringVar(&f.advertise, "advertise", "", "`host` name or IP address at which other nodes can reach this one")
-	flags.StringVar(&f.api, "api-listen", "127.0.0.1:7482", "`address` on which the node listens for clients")
+	flags.StringVar(&f.api, "api-listen", "127.0.0.1:7482", "`address` on which the node listens for clients; beyond loopback, as with :7482, it serves TLS")
 	flags.StringSliceVar(&f.seeds, "seeds", nil, "`addresses` or DNS names of other nodes, separated by commas")
 	flags.BoolVar(&f.mdns, "mdns", false, "find other nodes by multicast DNS")
 	flags.IntVar(&f.expect, "bootstrap-expect", 0, "number of nodes that form a new cluster; with 0, the node only joins an existing one")
 	flags.BoolVar(&f.standby, "standby", false, "join as a standby for another site, which has every entry but never votes; the data directory keeps the role")
-	flags.StringVar(&f.tlsCert, "tls-cert", "", "certificate `file` (PEM) of the API")
-	flags.StringVar(&f.tlsKey, "tls-key", "", "private key `file` (PEM) of the API")
-	flags.BoolVar(&f.insecure, "api-insecure", false, "allow the API without TLS on addresses other than loopback; this exposes data and tokens")
+	flags.StringSliceVar(&f.tlsNames, "tls-names", nil, "further `names` and addresses for the certificate that the node issues itself; enables TLS even on loopback")
+	flags.StringVar(&f.tlsCert, "tls-cert", "", "your own certificate `file` (PEM) for the API (default: one from the cluster's authority)")
+	flags.StringVar(&f.tlsKey, "tls-key", "", "private key `file` (PEM) of --tls-cert")
+	flags.BoolVar(&f.insecure, "api-insecure", false, "serve the API without TLS even beyond loopback, unless you set --tls-cert; this exposes data and tokens")
 	flags.BoolVar(&f.open, "api-open", false, "let a cluster without principals accept calls from other machines; every caller may then do everything")
 	flags.BoolVar(&f.holdRules, "hold-rules", false, "don't switch the cluster to a newer build's formats and behaviour, so that you can undo an upgrade; one node with this flag is enough")
 	flags.BoolVar(&f.rehearsal, "rehearsal", false, "rehearse a restore: refuse applications' events, fail /readyz, and ignore the settings for forwarding, the webhook, witnesses and the archive")
@@ -414,20 +417,8 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		}
 		cfg.API.HookFile = hooks
 	}
-	switch {
-	case f.tlsCert == "" && f.tlsKey == "":
-	case f.tlsCert == "" || f.tlsKey == "":
-		return cfg, cli.Usagef("--tls-cert and --tls-key go together: set both")
-	default:
-		if f.pair, err = certfile.Load(&a.Files, f.tlsCert, f.tlsKey, a.TLSCA); err != nil {
-			return cfg, cli.Misuse(cli.CodeTLS, "", fmt.Errorf("load the API's certificate: %w", err))
-		}
-		cfg.API.TLS = &tls.Config{
-			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.pair.Certificate(), nil },
-			MinVersion:     tls.VersionTLS12,
-		}
-	}
-	return cfg, nil
+	err = f.secureAPI(a, &cfg)
+	return cfg, err
 }
 
 // NewLogger returns the logger of a node, which hides secrets.
