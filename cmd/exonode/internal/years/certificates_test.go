@@ -10,12 +10,15 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"time"
+
+	"github.com/exonode/exonode/node/cluster/authority"
 )
 
-// certificates are those of the API: a root, an intermediate, and a leaf per node. Each has a life of its own, so any of
-// them can be the first to expire.
+// certificates are those of the API. If the company brings its own, they are a root, an intermediate, and a leaf per node.
+// Each has a life of its own, so any of them can be the first to expire.
 type certificates struct {
 	idle
 	*story
@@ -23,6 +26,8 @@ type certificates struct {
 	// trusted has the roots in the file that nodes and clients read.
 	trusted []*certificate
 	issued  int
+	// switches counts how often the clients have got a new certificate of the cluster's own authority.
+	switches int
 }
 
 type certificate struct {
@@ -68,7 +73,50 @@ func (c *certificates) newClient(name string, key *ecdsa.PrivateKey) *certificat
 func (c *certificates) file() string { return c.in("ca.crt") }
 
 // found creates the authorities, before any node starts.
-func (c *certificates) found() { c.renewRoot() }
+func (c *certificates) found() {
+	if c.bringsCertificates {
+		c.renewRoot()
+	} else {
+		c.trustAuthority(string(sure(os.ReadFile(c.in("credentials/ca.crt")))))
+	}
+}
+
+// flags returns a node's flags for TLS.
+func (c *certificates) flags(m *machine) []string {
+	if c.bringsCertificates {
+		return []string{"--tls-cert", c.in(m.name + ".crt"), "--tls-key", c.in(m.name + ".key"), "--tls-ca", c.file()}
+	}
+	return []string{"--tls-names", "localhost"} // on loopback, a node needs a reason for TLS
+}
+
+// trustAuthority gives the clients a certificate of the cluster's own authority, in place of their old one.
+func (c *certificates) trustAuthority(text string) {
+	c.trust([]*certificate{{Certificate: sure(authority.ParseCertificate(text))}})
+}
+
+// followClusterFile has the nodes read a new cluster file. The clients keep their old authority until the new year.
+func (c *certificates) followClusterFile() {
+	for _, m := range c.cluster.machines {
+		m.app.Files.Check(c.ctx)
+	}
+}
+
+// end checks that the clients have needed the cross-signed certificates, and have moved on.
+func (c *certificates) end() {
+	if !c.bringsCertificates && c.years > 1 && c.switches != c.years-1 {
+		failf("in %d years, the clients have switched their authority %d times", c.years, c.switches)
+	}
+}
+
+// switchAuthority gives the clients the authority that the nodes have used since the last rotation.
+func (c *certificates) switchAuthority() {
+	var current struct{ Certificate string }
+	c.offline("cluster", "authority", "--cluster", c.in("cluster.json"), "-o", "json").succeeded().decode(&current)
+	if current.Certificate != string(c.trusted[0].pem()) {
+		c.switches++
+		c.trustAuthority(current.Certificate)
+	}
+}
 
 // renewRoot follows the manual: it first adds the new root to the file, and then replaces the certificates.
 func (c *certificates) renewRoot() {
@@ -155,10 +203,16 @@ func (c *certificates) chainOf(m *machine) []link {
 
 // week checks that clients can still connect to each node.
 func (c *certificates) week() {
+	if !c.bringsCertificates && c.weekOfYear() == 1 {
+		c.switchAuthority()
+	}
 	for _, m := range c.cluster.machines {
 		_, err := c.handshake(m)
 		if err == nil {
 			continue
+		}
+		if !c.bringsCertificates {
+			failf("connect to %s, which issues its own certificate: %w", m.name, err)
 		}
 		chain := c.chainOf(m)
 		i := slices.IndexFunc(chain, func(l link) bool { return l.NotAfter.Before(c.now()) })

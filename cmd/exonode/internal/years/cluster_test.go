@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
 )
@@ -79,6 +80,13 @@ func (c *cluster) followClock() {
 	calendar := c.connectWith(c.leader(), &tls.Config{InsecureSkipVerify: true}, c.staff.observer.token.text)
 	defer calendar.Close()
 	sure(calendar.Append(c.ctx, chain.Event{Workspace: "calendar", Source: "calendar", Kind: "app.week", ID: fmt.Sprint(c.ahead.Load())}))
+	await("the leader to end last week's grants", func() error { // in a real week, it does so at once
+		ended := func(g gates.Grant) bool { return g.Expires != 0 && g.Expires <= c.now().UnixNano() }
+		if slices.ContainsFunc(c.view().Gates().Grants(), ended) {
+			return errNotYet
+		}
+		return nil
+	})
 	c.settle()
 }
 
@@ -93,7 +101,9 @@ func (c *cluster) build() *machine {
 	m.api = sure(c.ports.Addr())
 	m.peer = sure(c.ports.Addr())
 	m.gossip = sure(c.ports.Addr())
-	c.certificates.issueLeaf(m)
+	if c.bringsCertificates {
+		c.certificates.issueLeaf(m)
+	}
 	c.machines = append(c.machines, m)
 	return m
 }
@@ -107,9 +117,8 @@ func (c *cluster) start(m *machine, flags ...string) {
 	args := append([]string{
 		"serve", "--name", m.name, "--data-dir", c.in(m.name), "--cluster", c.in("cluster.json"), "--seeds", strings.Join(seeds, ","),
 		"--advertise", "127.0.0.1", "--api-listen", m.api, "--peer-listen", m.peer, "--gossip-listen", m.gossip,
-		"--tls-cert", c.in(m.name + ".crt"), "--tls-key", c.in(m.name + ".key"), "--tls-ca", c.certificates.file(),
 		"--write-timeout", patience.String(), "--checkpoint-interval", "250ms",
-	}, flags...)
+	}, slices.Concat(c.certificates.flags(m), flags)...)
 	log := io.Discard
 	if *showLogs {
 		log = os.Stderr

@@ -56,15 +56,19 @@ func (c *customer) begin() {
 	c.run(&c.account, "trust", "export", "--out", c.firstTrust())
 }
 
+// week orders a week before each check, since an extract may lack the events of its last minute.
 func (c *customer) week() {
+	if (c.weeks+1)*monthsPerYear/weeksPerYear == c.months {
+		return
+	}
 	if c.weeks*monthsPerYear/weeksPerYear == c.months {
+		sequence := c.order()
+		if c.months == 0 {
+			c.ask("receipt", fmt.Sprint(sequence), "--out", c.firstReceipt())
+		}
 		return
 	}
 	c.months++
-	sequence := c.order()
-	if c.months == 1 {
-		c.ask("receipt", fmt.Sprint(sequence), "--out", c.firstReceipt())
-	}
 	c.checkMonth()
 }
 
@@ -72,7 +76,7 @@ func (c *customer) week() {
 func (c *customer) order() uint64 {
 	shop := c.cluster.connect(c.cluster.entrance, c.staff.observer)
 	defer shop.Close()
-	event := chain.Event{Workspace: customerName, Source: "shop", Kind: "app.order", ID: fmt.Sprint(c.months)}
+	event := chain.Event{Workspace: customerName, Source: "shop", Kind: "app.order", ID: fmt.Sprint(c.months + 1)}
 	return sure(shop.Append(c.ctx, event)).Sequence
 }
 

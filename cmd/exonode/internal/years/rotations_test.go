@@ -34,8 +34,9 @@ func (r *rotations) week() {
 func (r *rotations) rotateCluster() {
 	by := r.staff.able(administrator)
 	r.run(by, "cluster", "rotate-node-key", "--all")
-	r.run(by, "cluster", "rotate-secret", "--cluster", r.in("cluster.json"), "--out", r.in("cluster-new.json"))
+	r.run(by, "cluster", "rotate-secret", "--cluster", r.in("cluster.json"), "--out", r.in("cluster-new.json"), "--clients-switched")
 	must(os.Rename(r.in("cluster-new.json"), r.in("cluster.json")))
+	r.certificates.followClusterFile()
 	r.run(by, "cluster", "rotate-log-key")
 	r.cluster.awaitVoters()
 }

@@ -57,6 +57,8 @@ type plot struct {
 	hidden string
 	// expires is set if the customers' payloads expire, and are sometimes held.
 	expires bool
+	// bringsCertificates is set if the company has an authority of its own. Otherwise, the nodes issue their certificates.
+	bringsCertificates bool
 }
 
 // story has what all parts share.

@@ -36,6 +36,7 @@ func needSeed(t *testing.T) {
 }
 
 // TestAttentive checks that an operator who follows the status suffers no harm, and that nothing grows without need.
+// Nobody renews a node's certificate in this story.
 func TestAttentive(t *testing.T) {
 	needSeed(t)
 	s := newStory(t, plot{seed: *seed, years: *length, operator: newAttentive, expires: true})
@@ -48,7 +49,7 @@ func TestAttentive(t *testing.T) {
 // TestNegligent checks that an operator who ignores the status was warned of each harm.
 func TestNegligent(t *testing.T) {
 	needSeed(t)
-	if err := newStory(t, plot{seed: *seed, years: negligentYears, operator: newNegligent}).tell(); err != nil {
+	if err := newStory(t, plot{seed: *seed, years: negligentYears, operator: newNegligent, bringsCertificates: true}).tell(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -67,7 +68,7 @@ func TestRemovals(t *testing.T) {
 	} {
 		t.Run(hidden, func(t *testing.T) {
 			t.Parallel()
-			err := newStory(t, plot{seed: *seed, years: 1, operator: newAttentive, hidden: hidden}).tell()
+			err := newStory(t, plot{seed: *seed, years: 1, operator: newAttentive, hidden: hidden, bringsCertificates: hidden == "node_certificate"}).tell()
 			h, harmed := errors.AsType[harm](err)
 			if !harmed || !strings.HasPrefix(h.sort, want) {
 				t.Fatalf("want %s, got %v", want, err)
