@@ -142,7 +142,7 @@ spec:
         - name: ca
           secret:
             secretName: exonode-tls
-            items: [{key: ca.crt, path: ca.crt}] # without the nodes' private key
+            items: [{key: ca.crt, path: ca.crt}] # without any private key
         - name: tmp
           emptyDir: {}
 ---
@@ -208,6 +208,7 @@ spec:
             - --api-listen=0.0.0.0:7482
             - --tls-cert=/etc/exonode/tls/tls.crt
             - --tls-key=/etc/exonode/tls/tls.key
+            - --tls-ca=/etc/exonode/tls/ca.crt # shows which certificates clients need; the file may be missing
             - "--bootstrap-expect=3"
             - "--log-format=json"
             - "--seeds=exonode-peers"

@@ -287,7 +287,7 @@ groups:
         labels: {severity: warning, code: certificate_expiring}
         annotations:
           summary: The API certificate of {{ $labels.instance }} expires within 14 days, or has expired.
-          description: Renew the files of --tls-cert and --tls-key. The node reloads them.
+          description: Renew the files of --tls-cert and --tls-key. The node reloads them. Without those flags, run `exonode cluster rotate-authority`.
 
       - alert: ExonodeRunningOut
         expr: max by (job, what, level) (exonode_running_out{job="exonode"}) > 0

@@ -11,7 +11,7 @@ imagePullSecrets: [] # such as [{name: registry}]
 clusterSecret: ""
 
 # Your Secret with tls.crt and tls.key, for the DNS name NAME. The backup and the alerts also need ca.crt in it.
-# By default, the chart issues a certificate once, and keeps it in NAME-tls.
+# By default, the nodes issue their own certificates from the cluster's authority, whose ca.crt the chart copies to NAME-tls.
 tlsSecret: ""
 
 # The number of voters. Before you lower it, remove the last pods' nodes with `exonode cluster remove`.

@@ -135,10 +135,16 @@ func TestChartShapesPods(t *testing.T) {
 		claim   = ".spec.volumeClaimTemplates.0.spec."
 	)
 	for values, fields := range map[string]object{
-		"spread: zones":                    {voter + "topologySpreadConstraints.0.minDomains": 3, standby + "topologySpreadConstraints": nil},
-		"spread: none":                     {voter + "affinity": nil, standby + "affinity": nil},
-		"replicas: 0":                      {"StatefulSet/exonode.spec.replicas": 0, "StatefulSet/exonode-standby.spec.replicas": 1},
-		"tlsSecret: '1'":                   {voter + "volumes.1.secret.secretName": "1", "Secret/1": nil},
+		"spread: zones":  {voter + "topologySpreadConstraints.0.minDomains": 3, standby + "topologySpreadConstraints": nil},
+		"spread: none":   {voter + "affinity": nil, standby + "affinity": nil},
+		"replicas: 0":    {"StatefulSet/exonode.spec.replicas": 0, "StatefulSet/exonode-standby.spec.replicas": 1},
+		"tlsSecret: '1'": {voter + "volumes.1.secret.secretName": "1", "Secret/1": nil},
+		"tlsSecret: own": {voter + "containers.0.args.6": "--tls-ca=/etc/exonode/tls/ca.crt"},
+		"tlsSecret: ''": {
+			voter + "volumes.1.name": "tmp", "Secret/exonode-tls": nil,
+			backup + "volumes.1.secret.secretName": "exonode-cluster", backup + "volumes.1.secret.items.1": nil,
+			"PodMonitor/exonode.spec.podMetricsEndpoints.0.tlsConfig.serverName": "exonode.default.svc",
+		},
 		"service: {type: NodePort}":        {"Service/exonode.spec.type": "NodePort"},
 		"imagePullSecrets: [{name: a}]":    {voter + "imagePullSecrets.0.name": "a", backup + "imagePullSecrets.0.name": "a"},
 		"podSecurityContext: {fsGroup: ~}": {voter + "securityContext.fsGroup": nil, voter + "securityContext.runAsUser": 65532},
@@ -241,7 +247,6 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"backup: {recipients: [backup.pub]}": "recipients",
 		"alerts: {omit: [Typo]}":             "no alert is called Typo",
 		"fullnameOverride: a.b":              "at most 44",
-		"tlsSecret: ''":                      "set tlsSecret",
 	} {
 		out, err := helmWith(t, values, "template", "exonode").CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {

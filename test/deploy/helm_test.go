@@ -48,7 +48,8 @@ func TestHelm(t *testing.T) {
 		{"let the standby take over", g.takeOver},
 		{"made it a standby again", g.renewStandby},
 		{"restored the backup", g.restore},
-		{"replaced the certificate", g.replaceCertificate},
+		{"replaced the authority", g.replaceAuthority},
+		{"kept the certificate of a cluster without an authority", g.keepIssuedCertificate},
 	} {
 		step.run()
 		t.Logf("%3.0fs: %s", time.Since(began).Seconds(), step.name)
@@ -109,7 +110,7 @@ func (g *helmGuide) runSecondRelease() {
 kubectl create secret generic shop-exonode-cluster --from-file=cluster.json=shop.json
 helm install shop deploy/helm --set replicas=1,spread=none
 kubectl get secret shop-exonode-tls -o 'jsonpath={.data.ca\.crt}' | base64 -d > shop.crt`)
-	g.await("exonode status --addr shop-exonode:7482 --tls-ca shop.crt --token-file shop/operator.token", "shop-exonode-0")
+	g.await("exonode status --addr shop-exonode.default.svc:7482 --tls-ca shop.crt --token-file shop/operator.token", "shop-exonode-0")
 	for service, want := range map[string]int{"exonode": 3, "exonode-peers": 3, "exonode-standby": 1, "shop-exonode": 1, "shop-exonode-peers": 1} {
 		if got, err := g.endpoints(g.t.Context(), service); err != nil || len(got) != want {
 			g.t.Errorf("Service %s leads to %q (%v), want %d pods", service, got, err, want)
@@ -216,17 +217,34 @@ helm install exonode deploy/helm --values values.yaml --wait`)
 	g.awaitEvent("first-event")
 }
 
-// replaceCertificate checks only the Secret, since the kubelet doesn't update the files of running pods.
-func (g *helmGuide) replaceCertificate() {
-	const get = "kubectl get secret exonode-tls -o 'jsonpath={.data}'"
-	first := g.sh(get)
-	g.sh("kubectl delete secret exonode-tls; helm upgrade exonode deploy/helm --values values.yaml")
-	if g.sh(get) == first {
-		g.t.Error("the upgrade issued no new certificate")
+// replaceAuthority checks only the Secret, since the kubelet doesn't update the files of running pods.
+func (g *helmGuide) replaceAuthority() {
+	g.sh(`exonode cluster rotate-authority
+kubectl create secret generic exonode-cluster --from-file=cluster.json=cluster-new.json --dry-run=client -o yaml | kubectl replace -f -
+helm upgrade exonode deploy/helm --values values.yaml`)
+	got := g.sh(`kubectl get secret exonode-tls -o 'jsonpath={.data.ca\.crt}' | base64 -d`)
+	if want := g.sh("exonode cluster authority --cluster cluster-new.json"); got != want || got == g.sh("cat ca.crt") {
+		g.t.Errorf("the Secret has %s, want the new authority %s", got, want)
 	}
-	g.sh("helm rollback exonode")
-	if g.sh(get) != first {
-		g.t.Error("the rollback didn't restore the certificate")
+}
+
+// keepIssuedCertificate installs a release as one of 0.5.0 was installed, and later gives it an authority.
+func (g *helmGuide) keepIssuedCertificate() {
+	g.sh(`jq 'del(.authority) | .format = "exonode-cluster/1"' shop.json > old.json
+kubectl create secret generic old-exonode-cluster --from-file=cluster.json=old.json
+helm install old deploy/helm --set replicas=0`)
+	const get = "kubectl get secret old-exonode-tls -o 'jsonpath={.data.tls\\.key}'"
+	const upgrade = "helm upgrade old deploy/helm --set replicas=0"
+	first := g.sh(get)
+	g.sh("kubectl delete secret old-exonode-tls; " + upgrade)
+	second := g.sh(get)
+	if first == "" || second == "" || second == first {
+		g.t.Error("the chart issued no new certificate")
+	}
+	g.sh("kubectl create secret generic old-exonode-cluster --from-file=cluster.json=shop.json --dry-run=client -o yaml | kubectl replace -f -; " + upgrade)
+	args := g.sh("kubectl get statefulset old-exonode -o 'jsonpath={..args}'")
+	if g.sh(get) != second || !strings.Contains(args, "--tls-cert") {
+		g.t.Errorf("an existing installation has changed its scheme: %s", args)
 	}
 }
 

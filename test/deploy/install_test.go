@@ -51,10 +51,7 @@ func TestScenarioOfInstallPage(t *testing.T) {
 	s.await(6, `grep -e '--api-listen 0.0.0.0:7482' host6.log`)
 	s.run(4, "! curl "+ip(6)+":7482/livez")
 
-	s.run(1, `exonode init --principals; cp credentials/auditor.token .
-		openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt -subj /CN=test \
-			-addext subjectAltName=DNS:host1,DNS:host2,DNS:host3
-		cp tls.crt ca.crt
+	s.run(1, `exonode init --principals --hosts host1,host2,host3; cp credentials/{auditor.token,ca.crt} .
 		docker run --volume "$PWD/cluster.json:/cluster.json" "$IMAGE" serve --cluster /cluster.json 2>denied || true
 		grep 'runs as user 65532, and /cluster.json belongs to user 0' denied`)
 	for host := 1; host <= 3; host++ {

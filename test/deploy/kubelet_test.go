@@ -101,7 +101,7 @@ func (l *kubelet) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	reply := new(dns.Msg).SetReply(q)
 	reply.Authoritative = true
 	if question := q.Question[0]; question.Qtype == dns.TypeA {
-		addresses, _ := l.endpoints(l.t.Context(), strings.TrimSuffix(question.Name, ".")) // none, for other names
+		addresses, _ := l.endpoints(l.t.Context(), strings.TrimSuffix(strings.TrimSuffix(question.Name, "."), ".default.svc")) // none, for other names
 		for _, a := range addresses {
 			reply.Answer = append(reply.Answer, &dns.A{Hdr: dns.RR_Header{Name: question.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(a)})
 		}

@@ -19,10 +19,6 @@ by app.kubernetes.io/name alone. So that label has this name too, which keeps re
 {{- .Values.clusterSecret | default (print (include "exonode.name" .) "-cluster") -}}
 {{- end -}}
 
-{{- define "exonode.tlsSecret" -}}
-{{- .Values.tlsSecret | default (print (include "exonode.name" .) "-tls") -}}
-{{- end -}}
-
 {{/* The labels of every object. They have no version, so that a new chart alone restarts no pod. */}}
 {{- define "exonode.labels" -}}
 app.kubernetes.io/instance: {{ toYaml .Release.Name }}

@@ -5,6 +5,7 @@ standby, replicas, settings, storage and pod.
 {{- define "exonode.nodes" -}}
 {{- $voters := include "exonode.name" .root -}}
 {{- $spread := .root.Values.spread -}}
+{{- $tls := include "exonode.tls" .root | fromYaml -}}
 {{- include "exonode.checkSettings" .settings -}}
 # Nodes find each other through this name. It includes pods that aren't ready, since none is ready
 # before the cluster has formed.
@@ -75,8 +76,13 @@ spec:
             - --cluster=/etc/exonode/cluster/cluster.json
             - --data-dir=/var/lib/exonode/data
             - --api-listen=0.0.0.0:7482
+            {{- if $tls.files }}
             - --tls-cert=/etc/exonode/tls/tls.crt
             - --tls-key=/etc/exonode/tls/tls.key
+            - --tls-ca=/etc/exonode/tls/ca.crt # shows which certificates clients need; the file may be missing
+            {{- else }}
+            - {{ print "--tls-names=" (include "exonode.tlsNames" .root) | toJson }}
+            {{- end }}
             {{- include "exonode.flags" .settings | trim | nindent 12 }}
           ports:
             - {name: peer, containerPort: 7480}
@@ -105,7 +111,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/exonode}
             - {name: cluster, mountPath: /etc/exonode/cluster, readOnly: true}
+            {{- if $tls.files }}
             - {name: tls, mountPath: /etc/exonode/tls, readOnly: true}
+            {{- end }}
             - {name: tmp, mountPath: /tmp}
             {{- with .pod.volumeMounts }}
             {{- toYaml . | nindent 12 }}
@@ -113,8 +121,10 @@ spec:
       volumes:
         - name: cluster
           secret: {secretName: {{ include "exonode.clusterSecret" .root | toYaml }}, defaultMode: 0440}
+        {{- with $tls.files }}
         - name: tls
-          secret: {secretName: {{ include "exonode.tlsSecret" .root | toYaml }}, defaultMode: 0440}
+          secret: {secretName: {{ toYaml . }}, defaultMode: 0440}
+        {{- end }}
         - name: tmp
           emptyDir: {} # on disk: with `medium: Memory`, it would count as the node's memory
         {{- with .pod.volumes }}

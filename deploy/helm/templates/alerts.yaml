@@ -1,6 +1,7 @@
 {{- if .Values.alerts.enabled -}}
 {{- $alerts := .Values.alerts -}}
 {{- $name := include "exonode.name" . -}}
+{{- $tls := include "exonode.tls" . | fromYaml -}}
 {{- $labels := merge (dict) ($alerts.labels | default dict) (include "exonode.labels" . | fromYaml) -}}
 {{- if and (get (.Values.settings | default dict) "private-metrics") (not $alerts.tokenSecret) -}}
   {{- fail "set alerts.tokenSecret, since the nodes have the setting private-metrics" -}}
@@ -47,9 +48,9 @@ spec:
     - port: api
       scheme: https
       tlsConfig:
-        serverName: {{ $name }}
+        serverName: {{ $tls.host }}
         ca:
-          secret: {name: {{ include "exonode.tlsSecret" . | toYaml }}, key: ca.crt}
+          secret: {name: {{ toYaml $tls.ca }}, key: ca.crt}
       {{- with $alerts.tokenSecret }}
       authorization:
         credentials: {name: {{ toYaml . }}, key: token}

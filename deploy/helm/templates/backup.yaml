@@ -7,7 +7,8 @@
 {{- if not $backup.recipients -}}
   {{- fail "set backup.recipients to a list of public keys from age-keygen" -}}
 {{- end -}}
-{{- $settings := dict "addr" (print $voters ":7482") "tls-ca" "/etc/exonode/ca/ca.crt" "token-file" "/etc/exonode/client/token" -}}
+{{- $tls := include "exonode.tls" . | fromYaml -}}
+{{- $settings := dict "addr" (print $tls.host ":7482") "tls-ca" "/etc/exonode/ca/ca.crt" "token-file" "/etc/exonode/client/token" -}}
 {{- include "exonode.override" (list $settings $backup.settings) -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -61,8 +62,8 @@ spec:
           secret: {secretName: {{ $backup.tokenSecret | default (print $name "-client") | toYaml }}, defaultMode: 0440}
         - name: ca
           secret:
-            secretName: {{ include "exonode.tlsSecret" . | toYaml }}
-            items: [{key: ca.crt, path: ca.crt}] # without the nodes' private key
+            secretName: {{ toYaml $tls.ca }}
+            items: [{key: ca.crt, path: ca.crt}] # without any private key
         - name: tmp
           emptyDir: {}
         {{- with $backup.pod.volumes }}

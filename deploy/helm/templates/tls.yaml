@@ -1,22 +1,22 @@
-{{- if not .Values.tlsSecret -}}
+{{- $tls := include "exonode.tls" . | fromYaml -}}
+{{- if $tls.authority -}}
+# The certificate that clients trust. The authority's key is only in the cluster file.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $tls.ca }}
+  labels: {{- include "exonode.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep # like the volumes
+data:
+  ca.crt: {{ b64enc $tls.authority }}
+{{- else if and $tls.files (not .Values.tlsSecret) -}}
+{{- /* The cluster file has no authority, or the chart has issued a certificate before it had one. */ -}}
 {{- $name := include "exonode.name" . -}}
 {{- $namespace := .Release.Namespace -}}
-{{- $secret := include "exonode.tlsSecret" . -}}
-
-{{- /*
-Without an API server, lookup finds nothing, so each rendering would replace the authority that clients trust.
-The cluster's Secret must exist anyway, so it shows whether lookup works.
-*/ -}}
-{{- $cluster := include "exonode.clusterSecret" . -}}
-{{- if not (lookup "v1" "Secret" $namespace $cluster | dig "data" "cluster.json" "") -}}
-  {{- fail (print "found no Secret " $cluster " with the key cluster.json. Run `exonode init`, and then:\n"
-    "  kubectl create secret generic " $cluster " --namespace " $namespace " --from-file=cluster.json\n"
-    "If Helm can't read Secrets, as in `helm template` or Argo CD, set tlsSecret to a Secret with your own certificate.\n"
-    "For a preview, pass --dry-run=server.") -}}
-{{- end -}}
-
+{{- $secret := $tls.files -}}
 {{- $data := (lookup "v1" "Secret" $namespace $secret).data -}}
-{{- if not $data -}}
+{{- if not (get ($data | default dict) "tls.key") -}}
   {{- $hosts := list "localhost" -}}
   {{- range $service := list $name (print $name "-standby") (print "*." $name "-peers") -}}
     {{- $host := print $service "." $namespace -}}
