@@ -28,6 +28,7 @@ func (n *network) nameAPI(ctx context.Context, peerHost string, resolve bool) {
 	address := n.apiHostAt(peerHost)
 	if issuer := n.cfg.API.Issuer; issuer != nil {
 		issuer.Add(address)
+		issuer.Add(n.own.reachedAt().String()) // behind NAT, no connection shows that address
 	}
 	c := certificate(n.cfg.API.TLS)
 	chosen := n.own.apiName.Load()

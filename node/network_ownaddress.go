@@ -60,6 +60,13 @@ func (a *ownAddress) report(ip netip.Addr, now time.Time) {
 	}
 }
 
+// reachedAt returns the address at which peers reach the node, or the zero value.
+func (a *ownAddress) reachedAt() netip.Addr {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.reached
+}
+
 // choose returns both addresses. hostAddr returns the local one, given the previous one. If that
 // changes, earlier reports no longer count.
 func (a *ownAddress) choose(hostAddr func(netip.Addr) (netip.Addr, error)) (local, reached netip.Addr, err error) {

@@ -22,14 +22,14 @@ import (
 // onlyRead lists the inputs that name a place, but never create one. An item is a flag, or a command with a flag or
 // an argument.
 var onlyRead = []string{
-	"--access-token-file", "--after", "--against", "--chaos-plan", "--checkpoint", "--client-cert", "--client-key",
+	"--access-token-file", "--after", "--against", "--authority-from", "--chaos-plan", "--checkpoint", "--client-cert", "--client-key",
 	"--client-secret-file", "--config", "--expect", "--file", "--forward", "--id-token-file", "--identity", "--key-file",
 	"--kubernetes-account", "--policy", "--previous", "--scenario", "--schema", "--sign", "--tls-ca", "--tls-cert", "--tls-key",
 	"--token-file", "--trust", "--webhook-secret-file", "--witness-logs", "--witnesses",
 
 	"audit report --data-dir", "cluster recover --data-dir", "export --data-dir", "policy try --data-dir", "reset --data-dir",
 	"trust follow --data-dir", "verify --data-dir", "export --archive",
-	"check --cluster", "cluster join --cluster", "cluster rotate-secret --cluster", "serve --cluster",
+	"check --cluster", "cluster authority --cluster", "cluster join --cluster", "cluster rotate-authority --cluster", "cluster rotate-secret --cluster", "serve --cluster",
 	"check --hooks", "dev --hooks", "serve --hooks",
 
 	"anchor URL|DIRECTORY", "anchor verify URL|DIRECTORY", "audit verify DIR", "backup deleted LOCATION", "backup unfollow LOCATION", "backup verify BACKUP",

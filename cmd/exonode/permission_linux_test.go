@@ -35,6 +35,7 @@ var denied = []string{
 	"backup follow readonly", "backup verify open/backup --identity file",
 	"backup verify open/backup --trust file", "restore open/backup --data-dir readonly", "restore open/backup --data-dir dir",
 	"restore open/backup --data-dir open/restored --cluster readonly/new", "restore open/backup --data-dir open/restored --cluster file",
+	"restore open/backup --data-dir open/restored --authority-from file",
 	"verify --data-dir dir", "verify --file file", "verify --trust open/trust --checkpoint file", "export --out file",
 	"export --previous file --out open/new", "export --tiles readonly", "export --archive dir --out open/new", "trust export --out readonly/new", "receipt 0 --out readonly/new",
 	"receipt verify file --trust open/trust", "evidence verify file --trust open/trust", "monitor open --trust open/trust --once --state readonly",

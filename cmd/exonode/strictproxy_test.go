@@ -24,7 +24,8 @@ const proxyScripts = "testdata/proxy"
 // localCommands lists, by reason, the commands that never call a node's API at an address that the user gives.
 var localCommands = map[string][]string{
 	"it works on files": {
-		"audit code", "audit verify", "backup verify", "cluster recover", "evidence verify", "init", "key new", "mapping list", "mapping show",
+		"audit code", "audit verify", "backup verify", "cluster authority", "cluster recover", "cluster rotate-authority",
+		"evidence verify", "init", "key new", "mapping list", "mapping show",
 		"policy check", "policy new", "policy schema", "receipt verify", "reset", "restore", "trust forget", "version",
 	},
 	"it prints a script":            {"completion bash", "completion fish", "completion powershell", "completion zsh"},

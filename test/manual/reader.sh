@@ -213,3 +213,17 @@ elsewhere() {
 		grep -qF -- "$line" "$ROOT/$2" || die "$2 doesn't run: $line"
 	done < <(sed -E 's/ +#.*//' "$block.block")
 }
+
+# import_authority FILE makes Chromium trust an authority, as a person's import does.
+import_authority() {
+	mkdir -p "$HOME/.pki/nssdb"
+	certutil -d "sql:$HOME/.pki/nssdb" -N --empty-password
+	certutil -d "sql:$HOME/.pki/nssdb" -A -t C,, -n authority -i "$1"
+}
+
+# browse URL prints a page as Chromium has it. A refused certificate gives an error page.
+browse() {
+	chromium --headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update \
+		--user-data-dir="$(mktemp -d)" --timeout=20000 --dump-dom "$1" 2>/dev/null >"$BLOCKS/page.html" || true
+	cat "$BLOCKS/page.html"
+}

@@ -7,12 +7,31 @@ says 'sealed as entry|a duplicate of entry'
 [ "$(exonode list --kind refund.issue -o json | wc -l)" = 1 ] || die "the write during the partition has reached the demo"
 stop dev
 
-printf '%s\n' 'ann bob cho' '' '' '' | script -qec 'exonode init' /dev/null
+# The deployment needs no other program for its certificates.
+mkdir tools
+printf '#!/bin/sh\nexit 1\n' >tools/openssl
+chmod +x tools/openssl
+PATH=$PWD/tools:$PATH
+run 'exonode init'
 hosts 3
 for host in host1 host2 host3; do
 	start $host 'exonode serve'
 done
-await host1 'new leader'
-on host2 exonode submit --kind app.deploy --token-file credentials/ann.token >"$OUT" 2>&1 || true
-says 'requires approval: request'
-conclude() { EXONODE_TOKEN_FILE=credentials/ann.token on host2 healthy; } # the API listens on each host's loopback
+eventually run 'exonode status'
+says 'It keeps working if a node fails'
+says 'sealed'
+if curl -fsS https://host2:7482/livez; then die "curl needs no authority"; fi
+
+# Each client accepts the nodes' certificates, by name and by address. The command has the Go client.
+export EXONODE_TLS_CA=$PWD/credentials/ca.crt EXONODE_TOKEN_FILE=$PWD/credentials/ci.token
+import_authority credentials/ca.crt
+for host in host1 10.0.0.3; do
+	export EXONODE_ADDR=$host:7482
+	exonode submit --kind order.go --data '{}'
+	PYTHONPATH=$ROOT/python PYTHONDONTWRITEBYTECODE=1 python3 -c 'import exonode; exonode.Client(source="py").submit("order.python", {})'
+	node --input-type=module -e 'const { Client } = await import(process.env.ROOT + "/js/src/index.js");
+		await new Client({ source: "js" }).submit("order.js", {}); process.exit(0)'
+	browse https://$host:7482/ui/ | grep '<title>.*Exonode' >/dev/null || die "Chromium refuses $host"
+done
+export EXONODE_TOKEN_FILE=$PWD/credentials/ann.token
+[ "$(exonode list --kind 'order.*' -o json | wc -l)" = 7 ] || die "an event is missing"

@@ -12,7 +12,7 @@ certificate() {
 equip() {
 	local i
 	hosts "$1"
-	cp credentials/* .
+	cp credentials/*.{token,key} .
 	certificate tls
 	for i in $(seq "$1"); do
 		mkdir -p "/etc/netns/host$i/exonode" # ip netns exec mounts it on /etc/exonode
