@@ -1,14 +1,34 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/text/wording"
 )
+
+// ErrWaiting ends a command that has printed its result, but whose change waits for approval. The exit status is then
+// ExitWaiting. A command that has nothing else to print returns the cluster's error api.Escalated, with the same effect.
+var ErrWaiting = fmt.Errorf("waits for approval: %w", ErrSilent)
+
+// waits reports whether an error says that a change waits for approval, and that nothing has failed.
+func waits(err error) bool {
+	return errors.Is(err, ErrWaiting) || CodeOf(err) == string(api.Escalated)
+}
+
+// WaitingIf returns the error of a command that has tried to print its result: err if there is one, and otherwise
+// ErrWaiting if the change waits for approval.
+func WaitingIf(waiting bool, err error) error {
+	if err == nil && waiting {
+		return ErrWaiting
+	}
+	return err
+}
 
 // RequestState describes the state of a request.
 func RequestState(r *client.Request) string {

@@ -259,6 +259,9 @@ func ExitStatus(err error) int {
 	if own, ok := errors.AsType[*Failure](err); ok && own.Usage || errors.Is(err, node.ErrConfig) || errors.Is(err, node.ErrClusterFile) {
 		return ExitUsage
 	}
+	if waits(err) {
+		return ExitWaiting
+	}
 	return ExitFailure
 }
 

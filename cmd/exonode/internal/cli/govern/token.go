@@ -59,7 +59,7 @@ token.`,
 					return err
 				}
 				// Show it even if it waits: nobody can do so once it is approved.
-				return showToken(&a.Printer, i.token, args[0], out, i.sequence, i.request)
+				return cli.WaitingIf(i.request != 0, showToken(&a.Printer, i.token, args[0], out, i.sequence, i.request))
 			})
 		},
 	}
