@@ -164,7 +164,7 @@ func inEmptyDirectory(t *testing.T, folders ...string) {
 
 // TestMistakenLocations fails for a new input until it is in written, in internal/cli/locations.go, or in onlyRead.
 func TestMistakenLocations(t *testing.T) {
-	inEmptyDirectory(t, "old:/backups")
+	inEmptyDirectory(t, "old:/backups", "old:backups")
 	for _, in := range placeInputs() {
 		if in.name == "--config" { // the file must exist
 			continue
@@ -173,13 +173,14 @@ func TestMistakenLocations(t *testing.T) {
 			in.expect(t, "accepted", "nas:/backups")
 			continue
 		}
-		for _, location := range []string{"s3:bucket/path", "s3:/bucket/path", "user@nas:/backups", "~/backups", "/backups # offsite"} {
+		for _, location := range []string{"s3:bucket/path", "s3:/bucket/path", "user@nas:/backups", "nas:backups", "user@nas:backups", "~/backups", "/backups # offsite"} {
 			in.expect(t, "refused", location)
 		}
-		for _, location := range []string{"./nas:/backups", "C:/x", "backup-13:12.bin"} {
+		for _, location := range []string{"./nas:/backups", "./nas:backups", "C:/x", "backup-13:12.bin"} {
 			in.expect(t, "accepted", location)
 		}
 		in.expect(t, "warned", "old:/backups")
+		in.expect(t, "warned", "old:backups")
 	}
 }
 
@@ -190,7 +191,8 @@ var (
 )
 
 func TestNewFileInMistakenFolder(t *testing.T) {
-	inEmptyDirectory(t, "nas:/backups", "~")
+	inEmptyDirectory(t, "nas:/backups", "nas:backups", "~")
+	outInput.expect(t, "warned", "nas:backups/monday.backup")
 	outInput.expect(t, "warned", "nas:/backups/monday.backup")
 	outInput.expect(t, "warned", "~/monday.backup")
 	outInput.expect(t, "refused", "nas:/other/monday.backup")

@@ -1,8 +1,8 @@
 // Package mistaken recognises the names that a user means as one place, but that would create another.
 //
-// Four forms are mistakes: s3: without both slashes, a path on another host, a ~ that no shell has expanded, and a
-// trailing comment. Callers refuse such a name for a new location. They only warn if the location exists, so that
-// an installation that uses it keeps working. A user can insist on a local name with ./.
+// Four forms are mistakes: s3: without both slashes, a path on another host as scp names it, a ~ that no shell has
+// expanded, and a trailing comment. Callers refuse such a name for a new location. They only warn if the location
+// exists, so that an installation that uses it keeps working. A user can insist on a local name with ./.
 package mistaken
 
 import (
@@ -18,8 +18,10 @@ import (
 var (
 	// A scheme or a host has at least two characters, unlike a drive such as C:.
 	url    = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+://`)
-	remote = regexp.MustCompile(`^([^/@\s]+@)?(\w[\w.-]+|\[[0-9A-Fa-f:]+\]):/`)
-	home   = regexp.MustCompile(`^~($|[/\\])`)
+	remote = regexp.MustCompile(`^([^/\\:\s]+@\w[\w.-]*|\w[\w.-]+|([^/\\:\s]+@)?\[[0-9A-Fa-f:]+\]):($|\S)`)
+	// clock matches a name whose first colon is part of a time, as in backup-10:30.bin.
+	clock = regexp.MustCompile(`^[^:]*\d:[0-5]\d($|\D)`)
+	home  = regexp.MustCompile(`^~($|[/\\])`)
 	// A number, as in "Case #12", is no comment.
 	comment = regexp.MustCompile(`\s#($|\D)`)
 )
@@ -50,7 +52,7 @@ func Find(name string, buckets bool) *Name {
 	case isS3, isURL:
 		n.Problem = fmt.Sprintf("%q looks like a bucket or a URL, but only a local path works here", name)
 		n.Remedy = "name a place on this host"
-	case remote.MatchString(name):
+	case remote.MatchString(name) && !clock.MatchString(name):
 		n.Problem = fmt.Sprintf("%q names a local path, not one on another host", name)
 		n.Remedy = "mount the share, and name a path in it"
 	case home.MatchString(name):

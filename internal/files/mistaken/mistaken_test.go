@@ -20,6 +20,16 @@ func TestFind(t *testing.T) {
 		{"s3://bucket/path", false, "only a local path"},
 		{"nas:/backups", true, `write "./nas:/backups"`},
 		{"user@nas:/backups", true, "another host"},
+		{"nas:backups", true, `write "./nas:backups"`},
+		{"user@nas:backups", false, `write "./user@nas:backups"`},
+		{"ann@example.org@nas:backups/x", true, "another host"},
+		{"user@n:backups", true, "another host"},
+		{"nas:", true, "another host"},
+		{"nas:~/backups", true, "another host"},
+		{"nas1:2026/backups", true, "another host"},
+		{"nas:backup-10:30.bin", true, "another host"},
+		{"minio:9000/bucket", true, "another host"},
+		{"root@[fd00::7]:x", true, "another host"},
 		{"nas.example.com:/x", true, "another host"},
 		{"10.0.0.7:/x", true, "another host"},
 		{"[fd00::7]:/x", true, "another host"},
@@ -35,9 +45,10 @@ func TestFind(t *testing.T) {
 		}
 	}
 	for _, name := range []string{
-		"", "-", "off", "C:/x", `C:\x`, "backup-13:12.bin", "2026-01-04T13:12:00Z/x", "nas:backups", "~backup", "backup~", "a/~/b",
+		"", "-", "off", "C:/x", `C:\x`, "backup-13:12.bin", "2026-01-04T13:12:00Z/x", "~backup", "backup~", "a/~/b",
 		"/mnt/nas:/x", "s3", "s3-copy/x", "a#b", "Case #12.html", "s3://acme/exonode", "s3://acme/a#b", "gs://acme/x",
-		"./s3:bucket/path", "./nas:/backups", "./~", "./backups # offsite", "/srv/./backups # offsite",
+		"C:x", "C:", `\\nas\backups`, `\\?\C:\x`, `.\nas:backups`, "9:05.log", "ann@example.org-10:30.html", "Note: read.html", "out/nas:backups",
+		"./nas:backups", "./user@nas:backups", "./s3:bucket/path", "./nas:/backups", "./~", "./backups # offsite", "/srv/./backups # offsite",
 	} {
 		if n := Find(name, true); n != nil {
 			t.Errorf("%s is valid, but: %s", name, n.Problem)
