@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/text/period"
 	"github.com/exonode/exonode/internal/text/plural"
 )
 
@@ -120,8 +121,8 @@ var verbs = map[string]verb{
 		if w, err = a.links(w); err != nil || len(w) == 0 || len(w) > 2 {
 			return cmp.Or(err, errWords)
 		}
-		if a.Delay, err = time.ParseDuration(w[0]); err == nil && len(w) == 2 {
-			a.Jitter, err = time.ParseDuration(w[1])
+		if a.Delay, err = period.Duration(w[0]); err == nil && len(w) == 2 {
+			a.Jitter, err = period.Duration(w[1])
 		}
 		if err == nil && a.Delay == 0 && a.Jitter == 0 {
 			return errors.New("a delay of 0 has no effect; use a delay such as 100ms")
@@ -171,7 +172,7 @@ var verbs = map[string]verb{
 			if len(w) == 0 {
 				return errWords
 			}
-			if a.Delay, err = time.ParseDuration(w[0]); err != nil {
+			if a.Delay, err = period.Duration(w[0]); err != nil {
 				return err
 			}
 			if a.Delay <= 0 {
@@ -196,7 +197,7 @@ var verbs = map[string]verb{
 		if w, err = a.take(w); err != nil || len(w) != 1 {
 			return cmp.Or(err, errWords)
 		}
-		if a.Offset, err = time.ParseDuration(w[0]); err == nil && a.Offset == 0 {
+		if a.Offset, err = period.Duration(w[0]); err == nil && a.Offset == 0 {
 			return errors.New("an offset of 0 has no effect; use heal to correct a clock")
 		}
 		return err
@@ -359,7 +360,7 @@ func (a *Action) takeFor(w []string) (_ []string, err error) {
 	case i != len(w)-2:
 		return nil, errors.New("give one duration at the end, such as `for 5s`")
 	}
-	if a.For, err = time.ParseDuration(w[i+1]); err != nil || a.For <= 0 {
+	if a.For, err = period.Duration(w[i+1]); err != nil || a.For <= 0 {
 		return nil, fmt.Errorf("%q is not a duration above 0, such as 5s", w[i+1])
 	}
 	return w[:i], nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 const verbArchive = "archive"
@@ -48,7 +49,7 @@ func parseArchive(a *Action, w []string) (err error) {
 		if len(w) != 1 {
 			return errWords
 		}
-		if a.Delay, err = time.ParseDuration(w[0]); err == nil && a.Delay <= 0 {
+		if a.Delay, err = period.Duration(w[0]); err == nil && a.Delay <= 0 {
 			return fmt.Errorf("a delay of %v is invalid: use more than 0, such as 500ms", a.Delay)
 		}
 		return err

@@ -3,12 +3,12 @@ package policyfile
 import (
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 // durationUnits are the units of a duration, largest first.
@@ -36,34 +36,28 @@ func (r *reader) duration(n *yaml.Node, path string) time.Duration {
 	return d
 }
 
-// ParseDuration reads the output of FormatDuration. It also accepts larger numbers: 24h is 1d.
+// ParseDuration reads a time to live or a waiting period, such as the output of FormatDuration.
 func ParseDuration(text string) (time.Duration, error) {
-	return parseDuration(text, 10*gates.MaxWait, gates.MaxWait) // far above every limit, and far below an overflow
+	d, err := wholeSeconds(text)
+	switch {
+	case errors.Is(err, period.ErrSyntax):
+		return 0, errDuration
+	case errors.Is(err, period.ErrTooLong), d > 10*gates.MaxWait: // far above every limit, and far below an overflow
+		return 0, errors.New("is too long: the limit is " + FormatDuration(gates.MaxWait))
+	}
+	return d, err
 }
 
-// parseDuration refuses a duration with a part above most, and names a limit then.
-func parseDuration(text string, most, limit time.Duration) (time.Duration, error) {
-	var sum time.Duration
-	rest := text
-	for _, unit := range durationUnits {
-		digits, after, found := strings.Cut(rest, string(unit.name))
-		if !found {
-			continue
-		}
-		v, err := strconv.ParseUint(digits, 10, 32)
-		if err != nil {
-			return 0, errDuration
-		}
-		if v > uint64(most/unit.of) || sum > gates.MaxRetention { // the sum must not overflow
-			return 0, errors.New("is too long: the limit is " + FormatDuration(limit))
-		}
-		sum += time.Duration(v) * unit.of
-		rest = after
+// wholeSeconds reads a period that a policy can store. Its errors are those of package period.
+func wholeSeconds(text string) (time.Duration, error) {
+	p, err := period.Parse(text)
+	if err != nil {
+		return 0, err
 	}
-	if rest != "" || text == "" {
-		return 0, errDuration
+	if p.Rest%time.Second != 0 || text == "0" {
+		return 0, period.ErrSyntax
 	}
-	return sum, nil
+	return p.Longest()
 }
 
 // FormatDuration writes a time as a document has it: whole seconds with the largest units: "1d", "1d12h", and "1m30s" for 90 s.

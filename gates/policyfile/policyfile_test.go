@@ -440,7 +440,7 @@ overrides:
 separation: strict
 approvals:
   - {count: 17, roles: approver, ttl: 1.5}
-  - {roles: [king, judge, judge], branches: [party], ttl: 1w}
+  - {roles: [king, judge, judge], branches: [party], ttl: 1 fortnight}
   - {gate: tool.sign, count: 0, ttl: 24h}
   - {gate: tool.execute, roles: [judge], branches: [executive], ttl: 24h}
   - {gate: tool.sign, kind: a.b, roles: [judge], ttl: 24h}

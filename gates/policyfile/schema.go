@@ -168,7 +168,7 @@ func complete(item object, required ...string) object {
 
 func durationSchema(text string) object {
 	return object{"description": text + " Such as 24h, 7d or 1h30m.", "oneOf": []object{
-		{"type": "string", "minLength": 2, "pattern": `^(\d+d)?(\d+h)?(\d+m)?(\d+s)?$`}, {"type": "integer", "minimum": 0},
+		{"type": "string", "minLength": 2, "pattern": `^(\d+y)?(\d+mo)?(\d+w)?(\d+d)?(\d+h)?(\d+m)?(\d+s)?$|^\d+ (month|week|day|hour|minute|second)s?$`}, {"type": "integer", "minimum": 0},
 	}}
 }
 

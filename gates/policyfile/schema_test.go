@@ -79,7 +79,7 @@ func TestSchema(t *testing.T) {
 		"environment: staging\napprovals: [{roles: [judge]}]",
 		"environment: staging\napprovals: [{roles: [king], ttl: 1h}]",
 		"environment: staging\napprovals: [{roles: [], ttl: 1h}]",
-		"environment: staging\napprovals: [{roles: [judge], ttl: 1w}]",
+		"environment: staging\napprovals: [{roles: [judge], ttl: 1 fortnight}]",
 		"environment: staging\napprovals: [{roles: [judge], ttl: 1h2d}]",
 		"environment: staging\napprovals: [{roles: [judge], ttl: 1h, count: 17}]",
 		"environment: staging\nread_logging: [X]",

@@ -17,6 +17,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 const (
@@ -36,7 +37,7 @@ func (d *Destination) toBucket(s *settings) error {
 	if s.values["batch"] != "" {
 		return errors.New("a bucket has no setting batch: use max-age")
 	}
-	if d.maxAge, err = time.ParseDuration(cmp.Or(s.values["max-age"], defaultMaxAge)); err != nil || d.maxAge < time.Second || d.maxAge > 24*time.Hour {
+	if d.maxAge, err = period.Duration(cmp.Or(s.values["max-age"], defaultMaxAge)); err != nil || d.maxAge < time.Second || d.maxAge > 24*time.Hour {
 		return errors.New("max-age: want a duration from 1s to 24h, such as 5m")
 	}
 	d.Target = store.String()

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/client/credentials"
 	"github.com/exonode/exonode/cmd/internal/mask"
 	"github.com/exonode/exonode/cmd/internal/proxyflag"
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 // Settings say which cluster to ask, and as whom. They have the names of exonode's. They never come from its
@@ -42,8 +43,10 @@ func (s *Settings) Flags(wait time.Duration) *flag.FlagSet {
 	flags.StringVar(&s.ClientCert, "client-cert", "", "client certificate `file` (PEM), used if there is no token; enables TLS")
 	flags.StringVar(&s.ClientKey, "client-key", "", "private key `file` (PEM) of --client-cert")
 	flags.Var(&s.Proxy, "proxy", proxyflag.Usage)
-	flags.DurationVar(&s.Timeout, "timeout", 10*time.Second, "`time` limit for the cluster's answer, including retries")
-	flags.DurationVar(&s.Wait, "wait", wait, "`time` to wait for approval, before the agent is told to repeat the call later")
+	s.Timeout = 10 * time.Second
+	flags.Var((*period.Flag)(&s.Timeout), "timeout", "`time` limit for the cluster's answer, including retries")
+	s.Wait = wait
+	flags.Var((*period.Flag)(&s.Wait), "wait", "`time` to wait for approval, before the agent is told to repeat the call later")
 	flags.BoolVar(&s.NoMasking, "no-masking", false, "record the secrets in calls as they are")
 	return flags
 }

@@ -16,7 +16,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
@@ -24,6 +23,7 @@ import (
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 const installHelp = `Usage: exoguard install HOST [flags]
@@ -141,7 +141,7 @@ func (in *installer) keepWait(flags *flag.FlagSet, hook string) {
 	}
 	in.Wait = hookWait
 	if m := regexp.MustCompile(`-wait[\s=",']+([\w.]+)`).FindStringSubmatch(hook); m != nil {
-		in.Wait, _ = time.ParseDuration(m[1]) // a hook with a wrong flag has never waited
+		in.Wait, _ = period.Duration(m[1]) // a hook with a wrong flag has never waited
 	}
 	if in.Wait > 0 {
 		fmt.Fprintf(in.stdout, "the hooks keep their wait of %s for an approval; with --wait 0s, a held call says why at once\n", in.Wait)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/files/mistaken"
+	"github.com/exonode/exonode/internal/text/period"
 	"github.com/exonode/exonode/internal/text/plural"
 )
 
@@ -55,8 +56,11 @@ func badValue(name string, f *pflag.Flag, value string, err error) error {
 	want := map[string]string{
 		"int": "a whole number", "int64": "a whole number", "uint": "a whole number from 0", "uint64": "a whole number from 0",
 		"uintSlice": "whole numbers from 0, separated by commas", "intSlice": "whole numbers, separated by commas",
-		"duration": "a duration, such as 30s or 2m", "bool": "true or false",
+		"bool": "true or false",
 	}[f.Value.Type()]
+	if _, why := period.Duration(value); why != nil && f.Value.Type() == "duration" {
+		return fmt.Errorf("%s is %q: %w", name, value, why)
+	}
 	if want == "" {
 		return err
 	}

@@ -2,22 +2,23 @@ package cli
 
 import (
 	"encoding/csv"
-	"fmt"
 	"math/big"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 // widenFlags lets the flags of a command and its subcommands take the forms that people write. A list may have blanks
-// around its items, as in --seeds "a, b", a duration may be in days, and a number may begin with zeros. It leaves out
-// repeatable flags, whose values aren't split at commas.
+// around its items, as in --seeds "a, b", a duration may be in days or years, and a number may begin with zeros. It
+// leaves out repeatable flags, whose values aren't split at commas.
 func widenFlags(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
 		switch value := f.Value.(type) {
-		case *listValue, daysValue, decimalValue: // done
+		case *listValue, periodValue, decimalValue: // done
 			return
 		case pflag.SliceValue:
 			if !strings.HasSuffix(f.Value.Type(), "Slice") {
@@ -27,7 +28,7 @@ func widenFlags(cmd *cobra.Command) {
 		default:
 			switch strings.TrimRight(f.Value.Type(), digits) {
 			case "duration":
-				f.Value = daysValue{f.Value}
+				f.Value = periodValue{f.Value}
 			case "int", "uint":
 				f.Value = decimalValue{Value: f.Value, literals: takesLiterals(cmd, f)}
 			default:
@@ -71,16 +72,16 @@ func (d decimalValue) Set(text string) error {
 	return strconv.ErrSyntax
 }
 
-// daysValue is a duration that may begin with days, as in 90d or 1d12h.
-type daysValue struct{ pflag.Value }
+// periodValue is a duration in any form of package period, such as 90d or 1y.
+type periodValue struct{ pflag.Value }
 
 // Set implements pflag.Value.
-func (d daysValue) Set(text string) error {
-	days, rest, found := strings.Cut(text, "d")
-	if n, err := strconv.ParseUint(days, 10, 32); found && err == nil {
-		text = fmt.Sprintf("%dh%s", 24*n, rest)
+func (p periodValue) Set(text string) error {
+	d, err := period.Duration(text)
+	if err != nil {
+		return err
 	}
-	return d.Value.Set(text)
+	return p.Value.Set(d.String())
 }
 
 // listValue is one of pflag's lists, with a parser that removes blanks.

@@ -9,7 +9,7 @@ import (
 
 func TestDurationsInDays(t *testing.T) {
 	for text, want := range map[string]time.Duration{
-		"90d": 90 * 24 * time.Hour, "1d12h": 36 * time.Hour, "90m": 90 * time.Minute,
+		"90d": 90 * 24 * time.Hour, "1d12h": 36 * time.Hour, "90m": 90 * time.Minute, "1y": 366 * 24 * time.Hour,
 		"d": 0, "1.5d": 0, "1d2": 0, "200000d": 0, // these are refused
 	} {
 		root, sub := new(cobra.Command), new(cobra.Command)

@@ -75,7 +75,7 @@ func TestConfigMistakes(t *testing.T) {
 		"name: a\nseeds: {a: 1}\n":   "config file f, line 2: seeds: want a value or a list of values",
 		"# x\nname: [a, b]\n":        "config file f, line 2: --name takes one value, and this is a list of 2",
 		"name: []\n":                 "config file f, line 1: --name takes one value, and this is a list of 0",
-		"timeout: 30\n":              `config file f, line 1: --timeout is "30": want a duration, such as 30s or 2m`,
+		"timeout: 30\n":              `config file f, line 1: --timeout is "30": want a duration, such as 30s, 2h, 7d, 3mo or 1y`,
 		"name: a\nnodes: three\n":    `config file f, line 2: --nodes is "three": want a whole number`,
 		"name: a\n\nmdns: perhaps\n": `config file f, line 3: --mdns is "perhaps": want true or false`,
 	} {

@@ -23,7 +23,7 @@ func TestAges(t *testing.T) {
 			t.Errorf("%s is %v (%v), want %s", text, got, err, want)
 		}
 	}
-	for _, text := range []string{" ", "d", "h", "3M", "-2h", "1d-2h", "1.5y", "2026", "2026-01-31", "0x7d", "400y"} {
+	for _, text := range []string{" ", "d", "h", "3M", "1y6m", "-2h", "1d-2h", "1.5y", "2026", "2026-01-31", "0x7d", "400y"} {
 		if got, err := ParseTime(text, now); err == nil {
 			t.Errorf("%q is %v, want an error", text, got)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/host/hostinfo"
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 func backupFollowCommand(a *cli.App) *cobra.Command {
@@ -50,8 +51,10 @@ and the status then say so, and the status warns once a series is overdue.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			f := &backupstore.Follower{Now: a.Now}
-			f.Every, err = policyfile.ParseDuration(every)
-			if err != nil || f.Every < time.Second || f.Every > 24*time.Hour {
+			if f.Every, err = period.Duration(every); err != nil {
+				return cli.Usagef("--every is %q: %w", every, err)
+			}
+			if f.Every < time.Second || f.Every > 24*time.Hour {
 				return cli.Usagef("--every is %q: want 1s to 24h, such as 10s or 5m", every)
 			}
 			if cmd.Flags().Changed("keep") {
@@ -82,8 +85,8 @@ func parseKeep(text string, every time.Duration) (time.Duration, error) {
 			return 0, fmt.Errorf("the unit m is ambiguous: write %dmo for months, or %dmin for minutes", n, n)
 		}
 	}
-	keep, err := policyfile.ParseDuration(text) // unlike a retention period, it may be under a minute
-	if err != nil {
+	keep, err := period.Duration(text) // unlike a retention period, it may be under a minute
+	if err != nil || keep >= gates.MinRetention {
 		keep, err = policyfile.ParsePeriod(text)
 		if err != nil || keep == gates.Forever {
 			return 0, err

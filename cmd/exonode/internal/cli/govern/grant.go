@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/text/period"
 )
 
 func grantCommand(a *cli.App) *cobra.Command {
@@ -37,9 +37,12 @@ func parseLasts(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	d, err := policyfile.ParseDuration(text)
-	if err != nil || d <= 0 {
-		return 0, cli.Usagef("--for %q: want a duration such as 8h, 90m or 30d", text)
+	d, err := period.Duration(text)
+	if err != nil {
+		return 0, cli.Usagef("--for is %q: %w", text, err)
+	}
+	if d < time.Second {
+		return 0, cli.Usagef("--for is %q: want at least 1s", text)
 	}
 	return d, nil
 }

@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"errors"
 	"math"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/text/period"
 	"github.com/exonode/exonode/node"
 )
 
@@ -31,15 +33,19 @@ func (f *tierFlags) tiers(dataDir string) (t node.Tiers, err error) {
 			return t, cli.Usagef("%s is %q, which could mean minutes, months or megabytes: write it as in 90d, 12h or 500MB", flag, text)
 		}
 	}
-	if t.SegmentAge, err = period("--segment-age", f.age); err != nil {
+	if t.SegmentAge, err = periodFlag("--segment-age", f.age); err != nil {
 		return t, err
 	}
-	if t.Lock, err = period("--archive-lock", f.lock); err != nil {
+	if t.Lock, err = periodFlag("--archive-lock", f.lock); err != nil {
 		return t, err
 	}
 	t.Window.Bytes = parseSize(f.window)
 	if t.Window.Bytes == 0 {
-		if t.Window.Age, err = period("--local-window", f.window); err != nil {
+		t.Window.Age, err = periodFlag("--local-window", f.window)
+		if errors.Is(err, period.ErrAmbiguous) {
+			return t, err
+		}
+		if err != nil {
 			return t, cli.Usagef("--local-window is %q: want an age such as 90d, or a size such as 20GB", f.window)
 		}
 	}
@@ -66,19 +72,17 @@ func archiveDir(dir, dataDir string) (string, error) {
 	return abs, err
 }
 
-// period parses a duration such as 90d. It is 0 only if the text is empty.
-func period(flag, text string) (time.Duration, error) {
+// periodFlag parses a duration such as 90d. It is 0 only if the text is empty.
+func periodFlag(flag, text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	d, err := time.ParseDuration(text)
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		d = time.Duration(n) * 24 * time.Hour
+	d, err := period.Duration(text)
+	if err != nil && !errors.Is(err, period.ErrSyntax) {
+		return 0, cli.Usagef("%s is %q: %w", flag, text, err)
 	}
-	if err != nil || d <= 0 {
-		return 0, cli.Usagef("%s is %q: want a period such as 12h or 90d", flag, text)
+	if d <= 0 {
+		return 0, cli.Usagef("%s is %q: want a period such as 12h, 90d or 7y", flag, text)
 	}
 	return d, nil
 }

@@ -24,6 +24,9 @@ func TestTierFlags(t *testing.T) {
 		{flags: tierFlags{archive: "s3:/b"}, refusal: "not a directory"},
 		{flags: tierFlags{archive: data}, refusal: "inside the data directory"},
 		{flags: tierFlags{archive: filepath.Join(data, "archive")}, refusal: "inside the data directory"},
+		{flags: tierFlags{age: "1w", archive: "s3://b/p", window: "3mo", lock: "10y"}, want: node.Tiers{
+			SegmentAge: 7 * 24 * time.Hour, Archive: "s3://b/p", Window: ledger.Window{Age: 92 * 24 * time.Hour}, Lock: 3653 * 24 * time.Hour,
+		}},
 		{flags: tierFlags{window: "13m"}, refusal: "minutes, months or megabytes"},
 		{flags: tierFlags{window: "0"}, refusal: "want an age"},
 	} {
