@@ -32,6 +32,16 @@ func (c *Client) RotateNodeKey(ctx context.Context, nodeID string) error {
 	return err
 }
 
+// RotateNodeKeys is like RotateNodeKey for one or more members, and returns a result for each. If the policy requires
+// approval, it opens one request for all that it can reach. Repeat the call once that is approved.
+func (c *Client) RotateNodeKeys(ctx context.Context, nodeIDs []string) ([]api.NodeKeyResult, error) {
+	if len(nodeIDs) == 0 { // the node would rotate its own keys
+		return nil, nil
+	}
+	res, err := post[api.NodeKeyResponse](ctx, c, "/v1/node-key", api.NodeKeyRequest{NodeIDs: nodeIDs})
+	return res.Nodes, err
+}
+
 // RotateSecret replaces the cluster's secret; both are texts as in a cluster file. It returns the IDs of the members
 // that get the new one when they return. It requires the operator role and a quorum, and may be repeated.
 func (c *Client) RotateSecret(ctx context.Context, current, next string) (missing []string, err error) {

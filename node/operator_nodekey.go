@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -23,6 +26,8 @@ const (
 	askKeysEvery = 50 * time.Millisecond
 	// reconnectTime is how long a member may be unreachable before it counts as down.
 	reconnectTime = 2 * time.Second
+	// surveyTime is how long one of several members may take to report its progress.
+	surveyTime = reconnectTime + time.Second
 )
 
 // ErrRetiredKey means that the data directory is a copy from before a rotation of the node's keys.
@@ -49,42 +54,122 @@ func (m *maintenance) rotateOwnKeys(_ context.Context, n int) (p keyProgress, er
 	return p, nil
 }
 
-// RotateNodeKey implements server.Maintenance. An earlier rotation finishes first, and doesn't count: its
-// keys may be the ones that leaked.
-func (m *maintenance) RotateNodeKey(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
-	nodeID = cmp.Or(nodeID, m.id)
-	if err := m.checkMember(nodeID); err != nil {
-		return err
+// RotateNodeKeys implements server.Maintenance. An earlier rotation finishes first, and doesn't count: its
+// keys may be the ones that leaked. The exception is that of underPermits.
+func (m *maintenance) RotateNodeKeys(ctx context.Context, caller nodeapi.Caller, nodeIDs []string) ([]api.NodeKeyResult, error) {
+	var members []*keyMember
+	for _, id := range nodeIDs {
+		id = cmp.Or(id, m.id)
+		if err := m.checkMember(id); err != nil {
+			return nil, err
+		}
+		members = append(members, &keyMember{change: keyChange{NodeID: id}})
 	}
+	// The same members make the same request in any order, and each is rotated once.
+	slices.SortFunc(members, func(a, b *keyMember) int { return strings.Compare(a.change.NodeID, b.change.NodeID) })
+	members = slices.CompactFunc(members, func(a, b *keyMember) bool { return a.change.NodeID == b.change.NodeID })
+
 	ctx, cancel := context.WithTimeout(ctx, patience(ctx))
 	defer cancel()
 	// Without a quorum, the new keys could not be recorded.
 	if _, err := m.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
-		return notRotated("no leader responded")
+		return nil, notRotated("no leader responded")
 	}
-	p, err := m.keysOf(ctx, nodeID)
+	m.surveyKeys(ctx, members)
+	permits, err := m.acts.OpenOperations(ctx, caller, operations.NodeKeys)
 	if err != nil {
-		return notRotated(err.Error())
+		return nil, err
 	}
-	known, _ := m.store.view().Node(nodeID)
-	name := m.net.nameOf(nodeID)
-	clearance, err := m.acts.Clear(ctx, caller, acts.Intent{
-		Name: operations.NodeKeys, Subject: name,
-		Arguments: map[string]any{
-			"action": "replace the identity and cosigning keys of " + name,
-			"name":   name, "node_id": nodeID, "rotation": p.Rotations + 1, "cosign_key": known.CosignKey,
-		},
-		Result: map[string]string{"cosign_proof": ""}, // the node's own entry has the new keys
-	})
-	if err != nil {
-		return err
+	rotations, rest := underPermits(members, permits)
+	var wg sync.WaitGroup
+	for _, r := range append(rotations, m.newRotations(caller, rest)...) {
+		wg.Go(func() { m.rotateKeys(ctx, caller, r) })
 	}
-	return m.acts.Report(ctx, clearance, m.replaceKeys(ctx, caller, nodeID, p))
+	wg.Wait()
+
+	results := make([]api.NodeKeyResult, len(members))
+	for i, member := range members {
+		results[i].NodeID = member.change.NodeID
+		if member.err != nil {
+			results[i].Error = new(api.AsError(member.err).JSON())
+		} else {
+			results[i].Earlier = member.earlier
+		}
+	}
+	return results, nil
 }
 
-// replaceKeys has a member, whose progress is p, make its next rotation. It waits until that is done.
-func (m *maintenance) replaceKeys(ctx context.Context, caller nodeapi.Caller, nodeID string, p keyProgress) error {
-	n := p.Rotations + 1
+// surveyKeys sets each member's progress and next change, or its error.
+func (m *maintenance) surveyKeys(ctx context.Context, members []*keyMember) {
+	if len(members) > 1 { // a member that hangs must leave the others their time
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, surveyTime)
+		defer cancel()
+	}
+	var wg sync.WaitGroup
+	for _, member := range members {
+		wg.Go(func() {
+			id := member.change.NodeID
+			p, err := m.keysOf(ctx, id)
+			if err != nil {
+				member.err = notRotated(err.Error())
+			}
+			known, _ := m.store.view().Node(id)
+			member.progress = p
+			member.change = keyChange{CosignKey: known.CosignKey, Name: m.net.nameOf(id), NodeID: id, Rotation: p.Rotations + 1}
+		})
+	}
+	wg.Wait()
+}
+
+// newRotations returns one rotation for all the members if one request can serve them, and otherwise one for each.
+func (m *maintenance) newRotations(caller nodeapi.Caller, members []*keyMember) (rotations []keyRotation) {
+	var parts []acts.Intent
+	for _, member := range members {
+		rotations = append(rotations, newRotation(member))
+		parts = append(parts, keyIntent(member.change))
+	}
+	if whole := newRotation(members...); len(members) > 1 && m.acts.OneRequestServes(caller, keyIntent(whole.changes...), parts) {
+		return []keyRotation{whole}
+	}
+	return rotations
+}
+
+// rotateKeys passes the gate, makes a rotation, and sets its members' errors. The permit stays open while one of its
+// changes is left, so that the caller can finish without another approval.
+func (m *maintenance) rotateKeys(ctx context.Context, caller nodeapi.Caller, r keyRotation) {
+	clearance, err := m.acts.Clear(ctx, caller, keyIntent(r.changes...))
+	if err != nil {
+		for _, member := range r.members {
+			member.err = err
+		}
+		return
+	}
+	m.replaceKeys(ctx, caller, r.members)
+	isLeft := func(c keyChange) bool {
+		if i := slices.IndexFunc(r.members, func(member *keyMember) bool { return member.change.NodeID == c.NodeID }); i >= 0 {
+			return r.members[i].err != nil
+		}
+		known, _ := m.store.view().Node(c.NodeID)
+		return known.CosignKey == c.CosignKey && m.checkMember(c.NodeID) == nil
+	}
+	if !slices.ContainsFunc(r.changes, isLeft) {
+		_ = m.acts.Report(ctx, clearance, nil) // it returns only the operation's own failure
+	}
+}
+
+// replaceKeys has members make their changes at the same time, and sets their errors.
+func (m *maintenance) replaceKeys(ctx context.Context, caller nodeapi.Caller, members []*keyMember) {
+	var wg sync.WaitGroup
+	for _, member := range members {
+		wg.Go(func() { member.err = m.driveRotation(ctx, caller, member.change, member.progress) })
+	}
+	wg.Wait()
+}
+
+// driveRotation has a member, whose progress is p, make a change. It waits until that is done.
+func (m *maintenance) driveRotation(ctx context.Context, caller nodeapi.Caller, c keyChange, p keyProgress) error {
+	n := c.Rotation
 	for p.Rotations < n || p.Rotations == n && !p.Settled {
 		if !wait.For(ctx, askKeysEvery) {
 			return &api.Error{
@@ -92,7 +177,7 @@ func (m *maintenance) replaceKeys(ctx context.Context, caller nodeapi.Caller, no
 				Hint: "run `exonode status` to see which nodes do not cosign, then repeat the request",
 			}
 		}
-		next, err := m.nodeKey(ctx, nodeID, n)
+		next, err := m.nodeKey(ctx, c.NodeID, n)
 		if refusal, ok := errors.AsType[*transport.RemoteError](err); ok && refusal.Code == transport.CodeRefused {
 			return notRotated(refusal.Message)
 		}
@@ -100,7 +185,7 @@ func (m *maintenance) replaceKeys(ctx context.Context, caller nodeapi.Caller, no
 			continue
 		}
 		if p.Rotations < n && next.Rotations >= n {
-			m.access.RecordOperation(caller, operations.Named(operations.NodeKeys).Record, nodeID)
+			m.access.RecordOperation(caller, operations.Named(operations.NodeKeys).Record, c.NodeID)
 		}
 		p = next
 	}

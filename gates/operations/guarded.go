@@ -2,6 +2,7 @@ package operations
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
@@ -18,6 +19,20 @@ const (
 
 // OfNodes reports whether a workspace and a source are reserved for those calls.
 func OfNodes(workspace, source string) bool { return workspace == Workspace && source == Source }
+
+// Members returns the subject of a call that rotates the keys of n members, if n is above 1.
+func Members(n int) string { return strconv.Itoa(n) + membersSuffix }
+
+const membersSuffix = " members"
+
+// Covered returns how many operations the permit for a Guarded operation allows, given its name and subject.
+func Covered(name, subject string) int {
+	number, several := strings.CutSuffix(subject, membersSuffix)
+	if n, err := strconv.Atoi(number); err == nil && several && name == NodeKeys {
+		return max(n, 1)
+	}
+	return 1
+}
 
 // MarkKind is the item of a policy's kinds whose facts list the Guarded operations that wait for approval. Earlier
 // releases wrote no such item, so their policies keep their meaning. They accept it, and decide nothing by it.

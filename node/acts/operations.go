@@ -5,9 +5,11 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/operations"
@@ -33,6 +35,17 @@ type Intent struct {
 	Arguments map[string]any
 	// Result has the members that the schema of the kind Name requires besides the arguments.
 	Result map[string]string
+}
+
+// call returns a new attempt to get the permit for an operation.
+func (in Intent) call() (call nodeapi.Call, err error) {
+	call = nodeapi.Call{
+		Attempt: rand.Text(), Workspace: operations.Workspace, Source: operations.Source, Kind: in.Name, Subject: in.Subject, TTL: operationLasts,
+	}
+	if call.Arguments, err = json.Marshal(in.Arguments); err != nil {
+		return call, fmt.Errorf("encode the arguments of %s: %w", in.Name, err)
+	}
+	return call, nil
 }
 
 // Clearance lets a node perform one operation. The zero value stands for an operation that the policy doesn't protect.
@@ -62,11 +75,9 @@ func (a *Acts) Clear(ctx context.Context, caller nodeapi.Caller, in Intent) (Cle
 		a.cfg.Refused(caller, in.Name, in.Subject, err)
 		return Clearance{}, err
 	}
-	call := nodeapi.Call{
-		Attempt: rand.Text(), Workspace: operations.Workspace, Source: operations.Source, Kind: in.Name, Subject: in.Subject, TTL: operationLasts,
-	}
-	if call.Arguments, err = json.Marshal(in.Arguments); err != nil {
-		return Clearance{}, fmt.Errorf("encode the arguments of %s: %w", in.Name, err)
+	call, err := in.call()
+	if err != nil {
+		return Clearance{}, err
 	}
 	permit, err := a.unfinished(ctx, view, caller, call)
 	if err == nil && permit.Permit == 0 {
@@ -79,6 +90,71 @@ func (a *Acts) Clear(ctx context.Context, caller nodeapi.Caller, in Intent) (Cle
 		return Clearance{}, err
 	}
 	return Clearance{permit, caller, in.Result}, nil
+}
+
+// OneRequestServes reports whether a request for the operation whole can replace those for its parts. Each must wait
+// for approval, and for the same reasons. Otherwise, whole could get around a condition that reads a part's arguments.
+func (a *Acts) OneRequestServes(caller nodeapi.Caller, whole Intent, parts []Intent) bool {
+	view := a.chain.View()
+	if !operations.Guards(view.Gates().Policy(), whole.Name) {
+		return false
+	}
+	now := a.cfg.Clock().UnixNano()
+	judge := func(in Intent) (*chain.Verdict, []gates.Finding) {
+		call, err := in.call()
+		if err != nil {
+			return nil, nil
+		}
+		permit, err := a.permitFor(caller, &nodeapi.Authorization{Workspace: call.Workspace, Source: call.Source, Kind: call.Kind, Subject: call.Subject, TTL: call.TTL})
+		if err != nil {
+			return nil, nil
+		}
+		p := permitProposal(caller, call.Attempt, &permit, nil, call.Arguments)
+		verdict := view.Evaluate(&p, now)
+		return verdict, view.Findings(&p, verdict)
+	}
+	verdict, findings := judge(whole)
+	if verdict == nil || verdict.Decision != chain.Escalate {
+		return false
+	}
+	for _, part := range parts {
+		if v, f := judge(part); !reflect.DeepEqual(v, verdict) || !reflect.DeepEqual(f, findings) {
+			return false
+		}
+	}
+	return true
+}
+
+// OpenOperation is an operation whose permit is valid, and has no outcome.
+type OpenOperation struct {
+	// Arguments are those of its Intent, in JSON.
+	Arguments []byte
+	// Started is set if an earlier attempt has begun the operation.
+	Started bool
+}
+
+// OpenOperations returns the caller's open operations with a name, oldest first. Clear takes the permit of one if it
+// gets the same Intent again.
+func (a *Acts) OpenOperations(ctx context.Context, caller nodeapi.Caller, name string) (open []OpenOperation, _ error) {
+	view := a.chain.View()
+	for _, p := range view.Gates().Permits() {
+		own := p.Principal == caller.Principal && p.Kind == name && operations.OfNodes(p.Workspace, p.Source)
+		if !own || !calls.Valid(view, p.Sequence, a.chain.Now()) {
+			continue
+		}
+		permit, err := a.entry(ctx, p.Sequence)
+		if err != nil {
+			return nil, err
+		}
+		call, err := a.callOf(ctx, &permit.Header)
+		if err != nil {
+			return nil, err
+		}
+		if call.Envelope != nil {
+			open = append(open, OpenOperation{call.Envelope.Payload, a.used(calls.StartKey(p.Sequence))})
+		}
+	}
+	return open, nil
 }
 
 // waitingHint says what an operation's request waits for.

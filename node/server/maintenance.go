@@ -13,15 +13,15 @@ import (
 )
 
 // Maintenance lets operators inspect and adjust running nodes. A nodeID names this node or another member.
-// Its methods are safe for concurrent use, and only RotateNodeKey needs a leader.
+// Its methods are safe for concurrent use, and only RotateNodeKeys needs a leader.
 type Maintenance interface {
 	// Debug returns a node's diagnostic files by name. cpu is the duration of the CPU profile.
 	Debug(ctx context.Context, caller nodeapi.Caller, nodeID string, cpu time.Duration) (map[string][]byte, error)
 	// SetLogLevel changes a node's log level until it restarts.
 	SetLogLevel(ctx context.Context, caller nodeapi.Caller, nodeID string, level slog.Level) error
-	// RotateNodeKey replaces a node's identity and cosigning keys. It returns once the chain has the new
-	// ones, and the node has deleted the old ones.
-	RotateNodeKey(ctx context.Context, caller nodeapi.Caller, nodeID string) error
+	// RotateNodeKeys replaces the identity and cosigning keys of some nodes. It returns once the chain has the new
+	// ones, and the nodes have deleted the old ones. Unless there is an error, each node has one result.
+	RotateNodeKeys(ctx context.Context, caller nodeapi.Caller, nodeIDs []string) ([]api.NodeKeyResult, error)
 	// RotateSecret replaces the cluster's secret, which needs a quorum. It returns the IDs of the members that
 	// don't have the new one yet.
 	RotateSecret(ctx context.Context, caller nodeapi.Caller, current, next nodeapi.Secret) (missing []string, err error)
@@ -79,7 +79,18 @@ func postLogLevel(ctx context.Context, m Maintenance, q api.LogLevelRequest) (an
 }
 
 func postNodeKey(ctx context.Context, m Maintenance, q api.NodeKeyRequest) (any, error) {
-	return struct{}{}, m.RotateNodeKey(ctx, callerOf(ctx), q.NodeID)
+	if q.NodeIDs == nil {
+		results, err := m.RotateNodeKeys(ctx, callerOf(ctx), []string{q.NodeID})
+		if err != nil {
+			return nil, err
+		}
+		return struct{}{}, results[0].Err()
+	}
+	if len(q.NodeIDs) == 0 || q.NodeID != "" {
+		return nil, &api.Error{Code: api.BadField, Field: "node_ids", Message: "name at least one member in node_ids, and omit node_id"}
+	}
+	results, err := m.RotateNodeKeys(ctx, callerOf(ctx), q.NodeIDs)
+	return api.NodeKeyResponse{Nodes: results}, err
 }
 
 func postSecret(ctx context.Context, m Maintenance, q api.SecretRequest) (any, error) {

@@ -1405,8 +1405,8 @@ paths:
     post:
       operationId: rotateNodeKey
       tags: [maintenance]
-      summary: Replace a member's identity and cosigning keys
-      description: Requires an operator without a scope. If the code is `escalated`, repeat the call once its request is approved.
+      summary: Replace the identity and cosigning keys of members
+      description: Requires an operator without a scope. If the code is `escalated`, repeat the call once its request is approved. With `node_ids`, the members share one request, and each has its own result in a response with the status 200.
       requestBody:
         required: true
         content:
@@ -1414,7 +1414,14 @@ paths:
             schema: {$ref: '#/components/schemas/NodeKeyRequest'}
             example: {}
       responses:
-        "200": {$ref: '#/components/responses/Done'}
+        "200":
+          description: The member has new keys, and the object is empty. With `node_ids`, it has each member's result.
+          content:
+            application/json:
+              schema:
+                anyOf:
+                  - {$ref: '#/components/schemas/NodeKeyResponse'}
+                  - {type: object, additionalProperties: false}
         "400": {$ref: '#/components/responses/BadRequest'}
         "401": {$ref: '#/components/responses/Unauthenticated'}
         "403": {$ref: '#/components/responses/Forbidden'}
@@ -3023,7 +3030,20 @@ components:
       type: object
       properties:
         node_id: {$ref: '#/components/schemas/NodeId'}
+        node_ids: {type: array, minItems: 1, description: "Several members, instead of `node_id`.", items: {$ref: '#/components/schemas/NodeId'}}
       additionalProperties: false
+    NodeKeyResponse:
+      type: object
+      required: [nodes]
+      properties:
+        nodes: {type: array, items: {$ref: '#/components/schemas/NodeKeyResult'}}
+    NodeKeyResult:
+      type: object
+      required: [node_id]
+      properties:
+        node_id: {type: string}
+        error: {$ref: '#/components/schemas/Error', description: Absent if the member has new keys.}
+        earlier: {type: boolean, description: "An earlier call has made those keys, under an approval that isn't used up."}
     Secret: {type: string, format: password, pattern: '^exosecret1[a-z2-7]{51}[aq]$', description: "A secret, as in a cluster file."}
     SecretRequest:
       type: object

@@ -39,6 +39,7 @@ var bodies = map[string]any{
 	"BackupSeries":        api.BackupSeries{},
 	"LogLevelRequest":     api.LogLevelRequest{},
 	"NodeKeyRequest":      api.NodeKeyRequest{},
+	"NodeKeyResponse":     api.NodeKeyResponse{},
 	"SecretRequest":       api.SecretRequest{},
 	"SecretResponse":      api.SecretResponse{},
 	"Status":              nodeapi.Status{},

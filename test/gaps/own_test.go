@@ -25,7 +25,8 @@ var skippedGates = []struct{ file, old, next, call string }{
 	},
 	{
 		"node/operator_nodekey.go", "// replaceKeys has", `func (m *maintenance) QuickNodeKey(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
-			return m.replaceKeys(ctx, caller, nodeID, keyProgress{})
+			m.replaceKeys(ctx, caller, []*keyMember{{change: keyChange{NodeID: nodeID, Rotation: 1}}})
+			return nil
 		}
 
 		// replaceKeys has`, "replaceKeys",

@@ -18,7 +18,7 @@ type caveats struct {
 	// policy is the hash of the latest policy whose gaps are in gaps.
 	policy [32]byte
 	gaps   []string
-	// started counts the permits that no recorded operation has used yet.
+	// started counts the operations that started permits allow, and that no record has claimed yet.
 	started map[attempt]int
 	// latest has the resource of each attempt's latest record, since a repeated command can record it again.
 	latest      map[attempt]string
@@ -85,7 +85,7 @@ func (x *caveats) addGaps(p *gates.Policy) {
 
 func (x *caveats) start(p permit) {
 	if operations.OfNodes(p.about.Workspace, p.about.Source) {
-		x.started[attempt{p.principal, p.about.Kind}]++
+		x.started[attempt{p.principal, p.about.Kind}] += operations.Covered(p.about.Kind, p.about.Subject)
 	}
 }
 

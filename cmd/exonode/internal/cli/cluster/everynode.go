@@ -18,6 +18,8 @@ type nodeResult struct {
 	Problem string `json:"problem,omitempty"`
 	// Request is set if the node's operation waits for approval.
 	Request uint64 `json:"request,omitempty"`
+	// Earlier is set if an earlier run has done the node's operation, under the same approval.
+	Earlier bool `json:"earlier,omitempty"`
 
 	err error
 }
@@ -93,20 +95,27 @@ func noNode(results []nodeResult) (err error) {
 }
 
 // showNodes prints v, or a table of the results and a last line. done is the text for a node without a problem.
-// If there is one with a problem, the exit status is cli.ExitPending.
+// If a node has another problem than waiting for approval, the exit status is cli.ExitPending.
 func showNodes(pr *cli.Printer, v any, results []nodeResult, done, last string) error {
-	var pending error
+	var missing, waiting bool
 	rows := [][]string{{"NODE", "NAME", "RESULT"}}
 	for _, r := range results {
 		text := done
-		if r.Problem != "" {
+		switch {
+		case r.Request != 0:
+			text = "waits: " + r.Problem
+			waiting = true
+		case r.Problem != "":
 			text = "missing: " + r.Problem
-			pending = cli.WithStatus(cli.ExitPending, cli.ErrSilent)
+			missing = true
+		case r.Earlier:
+			text += " by an earlier run, under the same approval"
 		}
 		rows = append(rows, []string{r.Node, cli.OrDash(r.Name), text})
 	}
-	if err := pr.Show(v, func(p *cli.Page) { p.Table(rows); p.Printf("\n%s\n", last) }); err != nil {
-		return err
+	err := pr.Show(v, func(p *cli.Page) { p.Table(rows); p.Printf("\n%s\n", last) })
+	if err == nil && missing {
+		return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
 	}
-	return pending
+	return cli.WaitingIf(waiting, err)
 }
