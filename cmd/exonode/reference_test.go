@@ -32,6 +32,12 @@ which have one object per line: entries, the results of submitted lines, and the
 
 To read a policy, trust file, checkpoint, receipt, evidence file or export from standard input, give ~-~ as its name.
 
+Write a duration or an age as in ~90s~, ~30m~, ~1d12h~, ~2w~, ~3mo~, ~1y~ or ~'1 year 6 months'~. The unit ~m~ means minutes. In a duration,
+months and years have the greatest length that they can have in the calendar, so ~1y~ is 366 days. An age follows the calendar.
+
+A place to write to is a local path, unless the flag also takes a bucket. So a command refuses a new name that looks like another host's, such as
+~nas:backups~. To use that name anyway, write ~./nas:backups~.
+
 An error has a message, a code in parentheses, and usually a hint. With ~-o json~, it looks like this:
 ~{"error":{"code":…,"message":…,"hint":…,"field":…}}~.
 

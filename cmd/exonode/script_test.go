@@ -101,6 +101,8 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"as":         runAs,
+			"asks":       runAsking,
+			"waits":      runWaiting,
 			"node":       startNode,
 			"pair":       startPair,
 			"halt":       stopNode,
@@ -171,12 +173,14 @@ func (s *scriptNodes) stopAll() {
 // directory NAME, and returns once the node serves. It sets NAME_api and NAME_peer to the node's
 // addresses, and EXONODE_ADDR to the API of the first node. Without a seed, the node forms a
 // cluster alone. If MANY_CUSTOMERS is set, it has private metrics, and a rate of one event per second.
+// If STANDBY is set, it joins as a standby.
 func startNode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: node NAME CLUSTER [SEED | tls CERT KEY]")
 	}
 	cfg := scriptConfig(ts, args[0], args[1])
 	cfg.EagerTallies = ts.Getenv("EXONODE_EAGER_TALLIES") != ""
+	cfg.Standby = ts.Getenv("STANDBY") != ""
 	if ts.Getenv("MANY_CUSTOMERS") != "" {
 		cfg.API.PrivateMetrics = true
 		cfg.API.WorkspaceRate = 1
@@ -475,22 +479,34 @@ func wantStatus(ts *testscript.TestScript, _ bool, args []string) {
 // credentials. That happens in this process, which is faster, so paths must be absolute. If the
 // command's event waits for approval, R is set to the request's number.
 func runAs(ts *testscript.TestScript, neg bool, args []string) {
+	if status, _, _ := runPrincipal(ts, args); neg != (status != cli.ExitOK) {
+		ts.Fatalf("exit status %d", status)
+	}
+}
+
+// runAsking implements `asks NAME ARGS…`. It is like `as`, but the command's change must wait for approval.
+func runAsking(ts *testscript.TestScript, _ bool, args []string) {
+	if status, _, _ := runPrincipal(ts, args); status != cli.ExitWaiting {
+		ts.Fatalf("exit status %d, want %d", status, cli.ExitWaiting)
+	}
+}
+
+// runPrincipal runs the command of `as`.
+func runPrincipal(ts *testscript.TestScript, args []string) (status int, stdout, stderr string) {
 	files := ts.MkAbs(filepath.Join("credentials", args[0]))
 	args = append([]string{"--addr", ts.Getenv("EXONODE_ADDR"), "--token-file", files + ".token"}, args[1:]...)
 	if slices.Contains(args, "approve") && !slices.Contains(args, "--key-file") {
 		args = append(args, "--key-file", files+".key")
 	}
-	var out bytes.Buffer
-	status := run(context.Background(), args, strings.NewReader(""), io.MultiWriter(ts.Stdout(), &out), io.MultiWriter(ts.Stderr(), &out))
-	if neg != (status != cli.ExitOK) {
-		ts.Fatalf("exit status %d", status)
+	var out, notes bytes.Buffer
+	status = run(context.Background(), args, strings.NewReader(""), io.MultiWriter(ts.Stdout(), &out), io.MultiWriter(ts.Stderr(), &notes))
+	if m := newRequest.FindStringSubmatch(notes.String() + out.String()); m != nil {
+		ts.Setenv("R", m[1])
 	}
-	if m := newRequest.FindSubmatch(out.Bytes()); m != nil {
-		ts.Setenv("R", string(m[1]))
-	}
+	return status, out.String(), notes.String()
 }
 
-var newRequest = regexp.MustCompile(`(?:requires approval: request|valid once request|the veto, which is request|requested by entry) (\d+)`)
+var newRequest = regexp.MustCompile(`(?:requires [^:\n]*approval[^:\n]*: request|valid once request|the veto, which is request|requested by entry) (\d+)`)
 
 // tail implements `tail FLAGS…`. It runs the command tail in this process, submits an event once
 // the newest entry was printed, and interrupts the command once the new one was. The command must

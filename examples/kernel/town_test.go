@@ -65,6 +65,17 @@ func (c *town) do(principal string, args ...string) string {
 	return out
 }
 
+// doOrAsk runs an amendment or a veto. It must wait for approval, unless the policy permits everything.
+func (c *town) doOrAsk(principal string, args ...string) {
+	c.t.Helper()
+	_, err := c.as(principal, args...)
+	if c.policy == chain.Permit {
+		must(c.t, err)
+		return
+	}
+	c.failed(err, "exit status 6")
+}
+
 // request returns the newest request that waits for a decision.
 func (c *town) request() string {
 	c.t.Helper()
@@ -146,12 +157,12 @@ func (c *town) amend(decision chain.Decision) {
 	file := filepath.Join(c.t.TempDir(), "policy.yaml")
 	must(c.t, os.WriteFile(file, []byte(policy), 0o600))
 	amend := []string{"policy", "amend", file, "--reason", "the next part of the day", "--yes"}
-	c.do("legislator", amend...)
+	c.doOrAsk("legislator", amend...)
 	if c.policy != chain.Permit {
 		before := c.state()
 		c.do("legislator2", "request", "reject", c.request(), "--reason", "not yet")
 		c.unchanged(before)
-		c.do("legislator", amend...)
+		c.doOrAsk("legislator", amend...)
 		c.do("legislator2", "request", "approve", c.request())
 	}
 	c.policy = decision
@@ -315,7 +326,7 @@ func (c *town) veto() {
 	_, err := c.as("submitter", waits...)
 	c.failed(err, "(escalated)")
 	event := c.request()
-	c.do("judge", "veto", event, "--reason", "the agent is needed", "--yes")
+	c.doOrAsk("judge", "veto", event, "--reason", "the agent is needed", "--yes")
 	switch c.policy {
 	case chain.Escalate:
 		c.do("judge2", "request", "approve", c.request())

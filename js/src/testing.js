@@ -82,7 +82,7 @@ class TestLedger {
 	/** @param {string[]} args */
 	async run(...args) {
 		const command = this.#as("ann", args);
-		const [outcome] = await Promise.allSettled([command]); // most commands that open a request exit with an error
+		const [outcome] = await Promise.allSettled([command]); // a command that opens a request exits with 6
 		/** @type {{sequence: number, actor: string}[]} */
 		const requests = JSON.parse(await this.#as("bob", ["request", "list", "--output=json"])) ?? [];
 		const own = requests.filter((request) => request.actor === "ann").map((request) => String(request.sequence));

@@ -103,7 +103,7 @@ class LocalLedger:
         failure = None
         try:
             output = self._as("ann", *args)
-        except CommandFailed as error:  # most commands that open a request exit with an error
+        except CommandFailed as error:  # a command that opens a request exits with 6
             failure = error
         approval = self._approve()
         # A command can open a request for one argument, and then fail at the next.

@@ -301,7 +301,7 @@ func TestAdviceExpiryWaits(t *testing.T) {
 	c := startCluster(t, lab.Config{Nodes: 1, Principals: true, Policy: fmt.Appendf(nil, policy, "400d")})
 	file := filepath.Join(t.TempDir(), "policy.yaml")
 	must(t, os.WriteFile(file, fmt.Appendf(nil, policy, "10 years"), 0o600))
-	(&advice{c: c}).exonode("policy", "amend", file, "--reason", "a new law", "--yes")
+	(&advice{c: c}).asks("policy", "amend", file, "--reason", "a new law", "--yes")
 	a := c.advice(health.CodeExpiryWaits)
 	a.isNotice()
 	a.run("exonode request show")

@@ -229,7 +229,7 @@ func TestAdviceWebhookFailing(t *testing.T) {
 		Nodes: 1, Args: []string{"--webhook-url", url, "--webhook-format", "text"},
 		Policy: []byte("environment: development\noverrides: [{kind: chain.redact, at_least: escalate}]"),
 	})
-	c.request(c.cli(1, "n1", "redact", fmt.Sprint(c.appendOne("secret").Sequence), "--reason", "a test", "--yes"))
+	c.request(c.cli(6, "n1", "redact", fmt.Sprint(c.appendOne("secret").Sequence), "--reason", "a test", "--yes"))
 	a := c.advice(health.CodeWebhookFailing)
 	a.says("Look in the receiver's log")
 	c.contains(a.run("exonode request list"), "redact")

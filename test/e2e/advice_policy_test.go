@@ -33,25 +33,18 @@ func TestAdvicePolicyGap(t *testing.T) {
 	a.exonode("policy", "amend", file, "--reason", "it never applied", "--yes")
 	a.resolved()
 
-	waiting := func(args ...string) string {
-		out, err := a.shell(args...).CombinedOutput()
-		if err == nil {
-			t.Fatalf("exonode %s doesn't wait:\n%s", args, out)
-		}
-		return string(out)
-	}
 	next := filepath.Join(t.TempDir(), "next.json")
 	rotate := []string{"cluster", "rotate-secret", "--cluster", filepath.Join(c.Dir(), "cluster.json"), "--out", next}
-	c.approve(requestsIn(waiting(rotate...))[0])
+	c.approve(requestsIn(a.asks(rotate...))[0])
 	if _, err := os.Stat(next); err == nil {
 		t.Error("a new secret waits in a file")
 	}
 	a.exonode(rotate...)
 
-	requests := requestsIn(waiting("cluster", "rotate-node-key", "n1", "n2"))
-	c.approve(requests[0])
-	c.contains(waiting("cluster", "rotate-node-key", "n1", "n2"), "rotated", "run `exonode cluster rotate-node-key n2`")
-	c.approve(requests[1])
+	c.approve(requestsIn(a.asks("cluster", "rotate-node-key", "n1", "n3"))[0])
+	rest := a.asks("cluster", "rotate-node-key", "--all")
+	c.contains(rest, "rotated", "run `exonode cluster rotate-node-key n2`")
+	c.approve(requestsIn(rest)[0])
 	a.exonode("cluster", "rotate-node-key", "n2")
 	if open := a.exonode("permit", "list") + a.exonode("request", "list"); strings.Contains(open, "cluster.") {
 		t.Errorf("something is still open:\n%s", open)

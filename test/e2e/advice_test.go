@@ -116,6 +116,18 @@ func (a *advice) exonode(args ...string) string {
 	return string(out)
 }
 
+// asks is like exonode, for a command whose change must wait for approval.
+func (a *advice) asks(args ...string) string {
+	a.c.t.Helper()
+	const waiting = 6
+	cmd := a.shell(args...)
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != waiting {
+		a.c.t.Fatalf("exonode %s doesn't wait: %v\n%s", strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
 // shell prepares a command as the operator would run it: in the lab's directory, and with EXONODE_ADDR set.
 func (a *advice) shell(args ...string) *exec.Cmd {
 	addrs := slices.Clone(a.addrs)

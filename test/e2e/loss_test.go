@@ -41,7 +41,7 @@ func TestLoss(t *testing.T) {
 	// A request can't be approved once the data is back.
 	c.damageLargest("*.payloads")
 	c.cli(1, "n1", "cluster", "scrub")
-	stale := c.request(c.cli(1, "n1", "cluster", "record-loss", "--reason", "too early", "--yes"))
+	stale := c.request(c.cli(6, "n1", "cluster", "record-loss", "--reason", "too early", "--yes"))
 	c.damageLargest("*.payloads") // flips the same bit
 	c.cli(0, "n1", "cluster", "refill-archive")
 	c.contains(c.cli(1, "n1", "request", "approve", stale, "--yes"), "is not lost")
@@ -56,7 +56,7 @@ func TestLoss(t *testing.T) {
 		t.Errorf("a lost payload is shown as redacted: %s", out)
 	}
 	for _, seq := range []uint64{lost.Last, lost.Last + 1} { // the first stays lost
-		c.cli(0, "n1", "request", "approve", c.request(c.cli(1, "n1", "redact", fmt.Sprint(seq), "--reason", "a test", "--yes")), "--yes")
+		c.cli(0, "n1", "request", "approve", c.request(c.cli(6, "n1", "redact", fmt.Sprint(seq), "--reason", "a test", "--yes")), "--yes")
 		c.redact("n1", seq) // Raft's log loses its beginning
 	}
 	joiner, err := c.Add()
@@ -178,7 +178,7 @@ func (c *cluster) recordLoss() chain.Losses {
 		reporting, lost, err := faults(ctx)
 		return reporting == len(c.running()) && lost != nil, fmt.Errorf("%d nodes report %v: %w", reporting, lost, err)
 	})
-	out := c.cli(1, "n1", "cluster", "record-loss", "--reason", "no backup", "--yes")
+	out := c.cli(6, "n1", "cluster", "record-loss", "--reason", "no backup", "--yes")
 	c.contains(out, "refill-archive", "Nothing is erased", "would be recorded as lost for good")
 	request := c.request(out)
 	c.contains(c.cli(0, "n1", "request", "show", request), "would be recorded as lost for good")

@@ -41,7 +41,7 @@ func TestLargeErasure(t *testing.T) {
 	a.says(0, "added", "hold", "add", "--workspace", "trials", "--reason", "another case")
 
 	began := time.Now()
-	a.says(1, "requires approval", "redact", "--subject", "private", "--reason", "request 7", "--yes")
+	a.says(6, "requires approval", "redact", "--subject", "private", "--reason", "request 7", "--yes")
 	requests, err := a.client.Requests(t.Context())
 	must(t, err)
 	if len(requests) != 1 || requests[0].Subject != fmt.Sprint(count, " entries") {

@@ -343,7 +343,7 @@ func (w *world) removal(t *testing.T) {
 	job.ok("login", "signed in as ci")
 	ann.login("login", "signed in as ann")
 	w.write(t, "policy.yaml", fmt.Sprintf(policy, w.provider.url))
-	request := w.founder(t, "lena").ok("policy amend policy.yaml --reason retired --yes", `requested by entry (\d+)`)
+	request := w.founder(t, "lena").fails("policy amend policy.yaml --reason retired --yes", `requested by entry (\d+)`)
 	w.founder(t, "luis").ok("request approve "+request+" --key-file credentials/luis.key", "")
 	job.eventually("principal show", "unknown or revoked")
 	job.fails("login", "the policy does not accept")

@@ -5,12 +5,12 @@ run 'exonode serve'
 run 'export EXONODE_ADDR'
 eventually run 'exonode status'
 
-fails 1 'catalog register'
+fails 6 'catalog register'
 replace 'approve 36' "approve $(found 'request \K\d+')"
 answer 'approve 36' y
 run 'id order-1041'
 
-fails 1 'id refund-1041'
+fails 6 'id refund-1041'
 replace 'approve 40' "approve $(found 'request \K\d+')"
 answer 'approve 40' y y
 run 'exonode list'

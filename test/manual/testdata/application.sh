@@ -1,5 +1,5 @@
 ln -s "$ROOT" ~/exonode
-# ask TEXT runs a block whose commands end with a request, and so fail.
+# ask TEXT runs a block whose commands end with a request, and so exit with 6.
 ask() {
 	pick "$1"
 	acme=${acme-} bash -c "$text" 2>&1 | tee "$OUT" || true

@@ -11,7 +11,7 @@ says shell.exec
 exonode token list operator >"$OUT"
 exonode token revoke "$(found '^operator +\K\w+')" --token-file judge.token >"$OUT" 2>&1 || true
 says 'last operator'
-run 'token issue'
+fails 6 'token issue'
 replace 'approve 40' "approve $(found 'request \K\d+')"
 run 'approve 40'
 exonode principal show --token-file new-operator.token

@@ -4,7 +4,7 @@ sed -i 's/amount > 1000/amount > 500/' policy.yaml
 run 'policy check'
 run 'policy try'
 says 'would differ'
-answer 'policy amend' y
+answer 'policy amend' y || [ $? = 6 ]
 says 'amount > 500'
 amendment=$(found 'requested by entry \K\d+')
 replace 'approve 36' "approve $amendment"
@@ -15,11 +15,11 @@ exonode policy show >"$OUT"
 says 'amount > 1000' # for another day
 
 export EXONODE_TOKEN_FILE=operator.token
-exonode token issue dan --out dan.token >"$OUT" 2>&1
+exonode token issue dan --out dan.token >"$OUT" 2>&1 || [ $? = 6 ]
 exonode request approve "$(found 'request \K\d+')" --token-file approver.token --key-file approver.key
 exonode key new dan.key
 eventually exonode key register dan.key --token-file dan.token
-fails 1 'grant add'
+fails 6 'grant add'
 replace 'approve 41' "approve $(found 'request \K\d+' | head -1)"
 run 'approve 41'
 exonode grant list dan >"$OUT"

@@ -11,7 +11,7 @@ left() { [ "$(exonode list --kind 'clinic.*' --where 'has(data.note)' -o json | 
 
 run 'exonode init'
 export -f bob # answer has a shell of its own
-fails 1 'catalog register'
+fails 6 'catalog register'
 approves
 run history.csv
 left '1 2 3 4 5 6'

@@ -18,7 +18,7 @@ replace 'https://chat.googleapis.com/v1/spaces/…' http://127.0.0.1:8080/
 start dev 'exonode dev'
 await dev Ctrl-C
 
-fails 1 'exonode submit'
+fails 6 'exonode submit'
 request=$(found 'request \K\d+' | head -1)
 await chat "app.deploy.*https://exonode.example.com/.*$request"
 

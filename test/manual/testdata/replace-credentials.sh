@@ -7,7 +7,7 @@ await reader '"before"'
 
 run 'token list'
 replace 3k5ma7qwzx "$(found '^ci +\K\w+')"
-run 'token issue'
+fails 6 'token issue'
 approve
 run 'mv ci.token.new'
 run 'token revoke'

@@ -1,12 +1,12 @@
 demo
 approve() { exonode request approve "$(found 'request \K\d+' | head -1)" --token-file approver.token --key-file approver.key; }
-run 'token issue'
+fails 6 'token issue'
 replace 'approve 35' "approve $(found 'request \K\d+')"
 run 'approve 35'
 run 'principal show'
 says dan
 run 'key new dan.key'
-fails 1 'grant add'
+fails 6 'grant add'
 approve
 exonode principal show >"$OUT"
 says submitter
@@ -26,7 +26,7 @@ exonode principal show >"$OUT"
 says "$key"
 
 openssl req -x509 -newkey ed25519 -nodes -subj /CN=ci -keyout ci.key -out ci.pem
-fails 1 'token register'
+fails 6 'token register'
 approve
 run 'token list'
 says '^ci +cert'

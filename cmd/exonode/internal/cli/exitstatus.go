@@ -26,8 +26,8 @@ var ExitStatuses = []struct {
 		"cluster, debug, redact), or there are warnings (check, status)."},
 	{ExitIncomplete, "The result is inconclusive. An extract or an audit has nothing wrong, but may lack\n" +
 		"something, or a chaos run or test proved nothing."},
-	{ExitWaiting, "The change waits for approval, and nothing has failed. The output names the request.\n" +
-		"Files that the command was to write, such as a token's, are written."},
+	{ExitWaiting, "The change waits for approval, and nothing has failed. The output names the\n" +
+		"request. A new token's file is written all the same. exec waits instead."},
 	{125, "exec: the command succeeded, but its outcome could not be recorded."},
 	{126, "exec: the command was not run, for example because it was denied."},
 	{127, "exec: the command was not found."},

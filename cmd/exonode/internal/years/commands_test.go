@@ -109,7 +109,7 @@ func (r result) decode(v any) {
 	}
 }
 
-// request returns the request that a command has opened, or 0. A command that opens one may fail for that reason.
+// request returns the request that a command has opened, or 0.
 func (r result) request() uint64 {
 	var out struct {
 		Request uint64
@@ -159,6 +159,9 @@ func (s *story) run(a *account, args ...string) result {
 	request := r.request()
 	if request == 0 {
 		return r.succeeded()
+	}
+	if r.status != cli.ExitWaiting {
+		failf("request %d waits, but the exit status is %d: %v", request, r.status, r)
 	}
 	if err := s.staff.approve(request); err != nil {
 		failf("%w: %v", err, r)

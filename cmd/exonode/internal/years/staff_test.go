@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -222,7 +223,7 @@ func (s *staff) week() {
 	var refusals []error
 	for _, p := range s.holding(administrator) {
 		r := s.try(&p.account, "token", "issue", p.name, "--out", s.newFile(p.name))
-		if r.status == 0 {
+		if r.status == cli.ExitOK || r.status == cli.ExitWaiting {
 			failf("%s can act with an expired token", p.name)
 		}
 		refusals = append(refusals, r.err())

@@ -80,7 +80,7 @@ sleep 3
 refused send app shop.refund
 as operator redact "$(request)" --reason 'sent by mistake' --yes || approve
 policy 70s > policy.yaml
-as legislator policy amend policy.yaml --reason longer --yes
+as legislator policy amend policy.yaml --reason longer --yes || [ $? = 6 ]
 approve legislator2
 live 4
 refused send app shop.refund

@@ -133,8 +133,11 @@ func (x erasing) finish(ctx context.Context, e api.Erasure, asked api.ErasureReq
 	if err := x.Show(v, v.print); err != nil || v.Complete {
 		return err
 	}
-	if e.State == api.ErasureRefused {
+	switch e.State {
+	case api.ErasureRefused:
 		return cli.ErrSilent
+	case api.ErasureWaiting:
+		return cli.ErrWaiting
 	}
 	return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
 }

@@ -68,7 +68,8 @@ cluster finishes by itself. --erasure then shows the result.
 
 The command waits until the nodes have deleted the bytes. A node that is down deletes them
 when it returns. Until then, the exit status is 4. To check again, use --erasure: filters
-no longer find what is erased. If the result has no number, repeat the command.
+no longer find what is erased. If the result has no number, repeat the command. While an
+erasure waits for approval, the exit status is 6.
 
 The result begins with a verdict: pending, done, or done with something left. The status
 is also 4 if a selected payload is left, as under a legal hold. Other remainders, such as

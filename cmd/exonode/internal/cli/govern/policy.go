@@ -364,7 +364,7 @@ func undoes(ctx context.Context, c *client.Client, path string, document []byte,
 		fmt.Errorf("%s was made from policy %d, and would undo later changes of %s", path, origin.Revision, strings.Join(undone, ", ")))
 }
 
-// amend submits an amendment of the policy in force. It succeeds even if others must approve it first.
+// amend submits an amendment of the policy in force. If others must approve it first, it prints the request.
 func amend(ctx context.Context, pr *cli.Printer, c *client.Client, now *gates.Policy, preview cli.DeletionPreview, amendment client.Amendment) error {
 	seq, err := c.Amend(ctx, amendment)
 	if request, waits := escalated(err); waits {
@@ -376,7 +376,8 @@ func amend(ctx context.Context, pr *cli.Printer, c *client.Client, now *gates.Po
 		if wait := now.NeedsOf(catalog.GateGovernanceAmend, catalog.SystemWorkspace, kind).Wait; wait > 0 {
 			when = policyfile.FormatDuration(wait) + " after"
 		}
-		return pr.Say(preview.AddTo(map[string]any{"done": "requested", "request": request}), "requested by entry %d: the policy takes effect %s that is approved\n", request, when)
+		result := preview.AddTo(map[string]any{"done": "requested", "request": request})
+		return cli.WaitingIf(true, pr.Say(result, "requested by entry %d: the policy takes effect %s that is approved\n", request, when))
 	}
 	if err != nil {
 		return err

@@ -84,7 +84,10 @@ asks you for one confirmation. It then signs each request. With -o json, the res
 each of several requests is one line.
 
 If a request changes a retention period, releases a hold or records a loss, the command
-always prints what that deletes.`,
+always prints what that deletes.
+
+The cluster checks a change again after its last approval. If it then denies the change,
+the exit status is 1, although your approval is recorded.`,
 		Example:           "  exonode request approve 42 --key-file alice.key --reason 'matches invoice 7'\n  exonode request approve 13 14 15 --key-file alice.key",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteOnline(requestWords),
@@ -170,56 +173,69 @@ func decide(a *cli.App, cmd *cobra.Command, requests []string, keyFile string, y
 	if err := confirmSeen(cmd.Context(), a, views, yes, question, noun, strings.Join(numbers, ", ")); err != nil {
 		return err
 	}
+	var failed []string
 	for i, v := range views {
-		if err := sign(a, cmd, v, d, len(requests) > 1); err != nil {
+		void, err := sign(a, cmd, v, d, len(requests) > 1)
+		if err != nil {
 			if len(views) > 1 {
 				a.Note("stopped at request %d; these are left: %s", v.Sequence, strings.Join(numbers[i:], " "))
 			}
 			return err
 		}
+		if void {
+			failed = append(failed, numbers[i])
+		}
 	}
-	return nil
+	return approvedInVain(failed)
 }
 
-// sign records the decision about one request. The signature covers the event that is in the chain. The call has its own
-// time limit, since people may take longer to answer than --timeout allows.
-func sign(a *cli.App, cmd *cobra.Command, v *requestView, d client.Decision, several bool) error {
+// approvedInVain returns the error for approved requests that will never take effect, or nil if there are none.
+func approvedInVain(requests []string) error {
+	if requests == nil {
+		return nil
+	}
+	subject := "request " + requests[0] + " has"
+	if len(requests) > 1 {
+		subject = "requests " + strings.Join(requests, ", ") + " have"
+	}
+	return &api.Error{
+		Code: api.GateDenied, Message: "your approval is recorded, but " + subject + " not taken effect, and never will",
+		Hint: "`exonode request show " + requests[0] + "` says more; if the change is still needed, its requester must ask again",
+	}
+}
+
+// decision is the result of request approve and request reject, for one request.
+type decision struct {
+	Done    string `json:"done"`
+	Request uint64 `json:"request"`
+	client.Decided
+	// State is the state of the request, unless this decision has settled it as intended.
+	State string `json:"state,omitempty"`
+	// Void is set if the request was approved, but will never take effect.
+	Void bool `json:"void,omitempty"`
+	// Rejection says how long a rejected call is refused.
+	Rejection string `json:"rejection,omitempty"`
+	cli.DeletionPreview
+}
+
+// sign records the decision about one request, and reports whether it is void. The signature covers the event that is in
+// the chain. The call has its own time limit, since people may take longer to answer than --timeout allows.
+func sign(a *cli.App, cmd *cobra.Command, v *requestView, d client.Decision, several bool) (void bool, err error) {
 	seq := v.Sequence
-	return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
-		done, err := c.Decide(ctx, v.Request, d)
-		if err != nil {
+	result := decision{Done: "rejected", Request: seq, DeletionPreview: v.DeletionPreview}
+	if d.Approve {
+		result.Done = "approved"
+	}
+	err = a.WithClient(cmd, func(ctx context.Context, c *client.Client) (err error) {
+		if result.Decided, err = c.Decide(ctx, v.Request, d); err != nil {
 			return err
 		}
-		word := "rejected"
-		if d.Approve {
-			word = "approved"
-		}
-		result := struct {
-			Done    string `json:"done"`
-			Request uint64 `json:"request"`
-			client.Decided
-			// State is the state of the request if this decision didn't settle it.
-			State string `json:"state,omitempty"`
-			// Rejection says how long a rejected call is refused.
-			Rejection string `json:"rejection,omitempty"`
-			cli.DeletionPreview
-		}{Done: word, Request: seq, Decided: done, DeletionPreview: v.DeletionPreview}
-		if !done.Final {
-			result.State, result.Final = afterDecision(ctx, c, seq)
+		if !result.Final {
+			result.awaitCommit(ctx, c)
 		}
 		rest := ""
 		if d.Approve && result.Final {
-			switch found := eventOf(ctx, c, &v.Request); {
-			case found.Entry == nil:
-			case found.State == client.Denied:
-				result.State = fmt.Sprintf("could not take effect, and was denied by entry %d", found.Entry.Sequence)
-			case found.State == client.Sealed && gates.IsPermit(v.Workspace, v.Kind):
-				rest = fmt.Sprintf("; the permit is sealed as entry %d", found.Entry.Sequence)
-			case found.State == client.Sealed && erases(&v.Request):
-				rest = fmt.Sprintf("; the erasure is entry %d, and `exonode redact --erasure %[1]d` shows the result", found.Entry.Sequence)
-			case found.State == client.Sealed:
-				rest = fmt.Sprintf("; the event is sealed as entry %d", found.Entry.Sequence) + v.unfinishedErasures()
-			}
+			rest = result.findEffect(ctx, c, v)
 		}
 		if !d.Approve && v.Call != nil {
 			ended, _ := c.DescribeRequest(ctx, seq) // the rejection stands, even if this fails
@@ -236,8 +252,35 @@ func sign(a *cli.App, cmd *cobra.Command, v *requestView, d client.Decision, sev
 		}
 		shown := v.Request
 		shown.Subject = v.namedSubject()
-		return a.Say(result, "%s request %d, %s, by entry %d%s\n", word, seq, operationText(&shown, " "), done.Sequence, rest)
+		return a.Say(result, "%s request %d, %s, by entry %d%s\n", result.Done, seq, operationText(&shown, " "), result.Sequence, rest)
 	})
+	return d.Approve && result.Void, err
+}
+
+// findEffect finds out what became of an approved request that has ended. It returns a clause that names the
+// event's entry, or sets State.
+func (d *decision) findEffect(ctx context.Context, c *client.Client, v *requestView) string {
+	switch found := eventOf(ctx, c, &v.Request); {
+	case found.Entry == nil:
+	case found.State == client.Sealed && gates.IsPermit(v.Workspace, v.Kind):
+		return fmt.Sprintf("; the permit is sealed as entry %d", found.Entry.Sequence)
+	case found.State == client.Sealed && erases(&v.Request):
+		return fmt.Sprintf("; the erasure is entry %d, and `exonode redact --erasure %[1]d` shows the result", found.Entry.Sequence)
+	case found.State == client.Sealed:
+		return fmt.Sprintf("; the event is sealed as entry %d", found.Entry.Sequence) + v.unfinishedErasures()
+	}
+	ended, err := c.DescribeRequest(ctx, d.Request) // an approver may ask this without the right to read entries
+	switch o := ended.Outcome; {
+	case err != nil || o == nil:
+		d.State = fmt.Sprintf("has ended, but no node said how: run `exonode request show %d`", d.Request)
+	case o.State == "denied":
+		d.State = fmt.Sprintf("could not take effect, and was denied by entry %d", o.Sequence)
+		d.Void = true
+	case slices.Contains([]string{"rejected", "vetoed", "withdrawn", "expired"}, o.State):
+		d.State = fmt.Sprintf("has ended without effect: entry %d says that it is %s", o.Sequence, o.State)
+		d.Void = true
+	}
+	return ""
 }
 
 // decidable returns the request to decide, or an error if the caller can't decide it.
@@ -294,21 +337,23 @@ func unseen(ctx context.Context, c *client.Client, v *requestView) error {
 // commitsFor limits the wait for an approved event that is ready to commit.
 const commitsFor = 5 * time.Second
 
-// afterDecision returns the state of a request after an approval. If nothing is missing, it waits for
+// awaitCommit sets the state of a request that an approval hasn't settled. If nothing is missing, it waits for
 // the commit, since the caller's next step may depend on it.
-func afterDecision(ctx context.Context, c *client.Client, seq uint64) (state string, final bool) {
-	r, err := c.Request(ctx, seq)
-	if err == nil && r.State == "ready" {
+func (d *decision) awaitCommit(ctx context.Context, c *client.Client) {
+	r, err := c.Request(ctx, d.Request)
+	if err != nil { // it is decided already, or the state is unknown
+		d.Final = api.CodeOf(err) == api.NotFound
+		return
+	}
+	if r.State == "ready" {
 		soon, cancel := context.WithTimeout(ctx, commitsFor)
 		defer cancel()
-		if c.AwaitDecision(soon, seq, nil) == nil {
-			return "", true
-		}
+		d.Final = c.AwaitDecision(soon, d.Request, nil) == nil
 	}
-	if err != nil { // it is decided already, or the state is unknown
-		return "", api.CodeOf(err) == api.NotFound
+	if !d.Final {
+		d.State = cli.RequestState(&r)
+		d.Void = r.State == "over"
 	}
-	return cli.RequestState(&r), false
 }
 
 // eventOf looks up the event of a request. The result has no entry if the caller may not read it, or after an error.
@@ -361,8 +406,8 @@ func vetoCommand(a *cli.App) *cobra.Command {
 role.
 
 The policy can require a second judge to confirm the veto. The veto then becomes a request
-of its own. If it is approved, the vetoed request ends. Otherwise, the vetoed request
-continues, and its waiting period starts again.`,
+of its own, and the exit status is 6. If it is approved, the vetoed request ends. Otherwise,
+the vetoed request continues, and its waiting period starts again.`,
 		Example:           "  exonode veto 42 --reason 'it takes the judges away'",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteOnline(requestWords),
@@ -393,7 +438,7 @@ continues, and its waiting period starts again.`,
 				if confirmed {
 					text = "request %d is vetoed by entry %d\n"
 				}
-				return a.Say(map[string]any{"request": seq, "sequence": by, "confirmed": confirmed}, text, seq, by)
+				return cli.WaitingIf(!confirmed, a.Say(map[string]any{"request": seq, "sequence": by, "confirmed": confirmed}, text, seq, by))
 			})
 		},
 	}

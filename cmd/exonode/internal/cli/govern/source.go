@@ -63,7 +63,7 @@ for those kinds, and issues its token. It then prints the settings to paste into
 sender.
 
 If the policy requires approval of these steps, the command also prints one command line
-that approves them all.
+that approves them all. The exit status is then 6.
 
 For a webhook, the command adds NAME to the hooks file, and writes NAME.token and
 NAME.secret beside that file. You don't need to restart the nodes. If the file already has
@@ -186,7 +186,7 @@ func (s *source) add(ctx context.Context, c *client.Client) error {
 		defer s.app.Note("warning: %s: %s", intake.HashedIDs, intake.HashedIDsRemedy)
 	}
 	defer s.warnOfZone(files)
-	return s.show(ctx, c, files)
+	return cli.WaitingIf(len(s.Requests) > 0, s.show(ctx, c, files))
 }
 
 // hashesIDs reports whether the source's IDs show a hash of their record.

@@ -203,6 +203,9 @@ func (r *linesRun) countLetter(l *deadLetter, answer client.Result, result *line
 		result.Queued++
 	default:
 		result.Refused++
+		if code == api.Escalated {
+			result.Waiting++
+		}
 		r.refuse(at, answer.Err)
 		return
 	}
@@ -230,7 +233,7 @@ func (r *linesRun) finishDeadLetters(ctx context.Context, result linesResult) (e
 		return err
 	case result.Refused > 0:
 		r.a.Note("once the cluster can accept them, run the same command: it skips the others")
-		return cli.ErrSilent
+		return result.refusal()
 	case result.Queued > 0:
 		r.a.Note("the relay has queued %d: run the same command later, to see what became of them", result.Queued)
 	case filepath.Base(r.f.file) == "dead.jsonl":

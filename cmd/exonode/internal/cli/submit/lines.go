@@ -48,7 +48,6 @@ type linesRun struct {
 	advice
 	// unfinished is the number of a last line that is still being written, or 0.
 	unfinished uint64
-	escalated  uint64          // the number of refused lines that await approval
 	kinds      map[string]bool // of answered events, up to maxKinds
 	reached    uint64          // the sequence after the newest entry of an answered event
 
@@ -219,6 +218,7 @@ func (r *linesRun) run(ctx context.Context, in *eventInput) error {
 	result.Duplicates = state.Duplicates
 	result.Erased = state.Erased
 	result.Refused = state.Refused
+	result.Waiting = state.Waiting
 	result.Unfinished = r.unfinished
 	result.Queued = state.Queued
 	result.Unreadable = state.Unreadable
@@ -326,7 +326,7 @@ func (r *linesRun) count(h *inputRecord, ack client.Ack, err error) {
 		r.state.Refused++
 		r.memory.noteRefusal(err)
 		if api.CodeOf(err) == api.Escalated {
-			r.escalated++
+			r.state.Waiting++
 		}
 		if h.meetsErased {
 			r.erasedConflicts++

@@ -184,8 +184,8 @@ func appendDecided(ctx context.Context, a *cli.App, c *client.Client, ev chain.E
 		a.TellWaiting(r)
 	})
 	if !cli.Is[*client.IncompleteError](err) && waits.Sequence != 0 && errors.Is(err, context.DeadlineExceeded) {
-		return ack, cli.Failf(cli.CodeTimeout, "the request stays open; to wait again, run the same command with `--id "+cli.Quoted([]string{waits.ID})+"`",
-			"request %d was not decided within %v", waits.Sequence, a.Timeout)
+		hint := "the request stays open; to wait again, run the same command with `--id " + cli.Quoted([]string{waits.ID}) + "`"
+		return ack, cli.WithStatus(cli.ExitWaiting, cli.Failf(cli.CodeTimeout, hint, "request %d was not decided within %v", waits.Sequence, a.Timeout))
 	}
 	return ack, err
 }

@@ -60,6 +60,8 @@ type runState struct {
 	Sealed     uint64 `json:"sealed"`
 	Duplicates uint64 `json:"duplicates"`
 	Refused    uint64 `json:"refused"`
+	// Waiting counts the refused events that became requests for approval.
+	Waiting uint64 `json:"waiting,omitempty"`
 	// Erased counts the events that were recorded before, and whose payloads are gone.
 	Erased uint64 `json:"erased,omitempty"`
 	// Queued counts the events that an agent accepted, and that weren't in the chain then.

@@ -105,9 +105,9 @@ warns and continues. At its end, it says which events each one has acknowledged.
 --resume, it stops if the chain lacks events that it counts as done.
 
 The answer "sealed as entry 7" means that the event is committed, as entry 7 of the chain.
-If an event needs approval, the command fails, and prints the number of the request. The
-event is still committed once that request is approved. To wait for the decision, pass
---wait decided.`,
+If an event needs approval, the command prints the number of the request. The exit status
+is then 6, unless another line is refused. Don't submit the event again: it is committed
+once that request is approved. To wait for the decision, pass --wait decided.`,
 		Example: `  exonode submit --kind document.share --actor u7 --subject doc/12 --data '{"with":"u9"}'
   exonode submit --kind agent.spawn --effect risk=0.3,privacy=0.1 --data @spawn.json
   exonode submit --kind agent.kill --wait decided --data @kill.json

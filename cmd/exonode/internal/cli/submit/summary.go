@@ -17,6 +17,7 @@ type linesResult struct {
 	Sealed     uint64  `json:"sealed"`
 	Duplicates uint64  `json:"duplicates"`
 	Refused    uint64  `json:"refused"`
+	Waiting    uint64  `json:"waiting,omitempty"`     // refused events that commit once they are approved
 	Erased     uint64  `json:"erased,omitempty"`      // recorded before, and redacted, expired or lost since
 	OtherForms int     `json:"other_forms,omitempty"` // duplicates that differ from their entries
 	Queued     uint64  `json:"queued,omitempty"`      // by an agent, and not in the chain yet
@@ -29,6 +30,14 @@ type linesResult struct {
 	// Export is set if an input was an export.
 	Export *exportReport `json:"export,omitempty"`
 	covered
+}
+
+// refusal returns the error of a run with refused events.
+func (s *linesResult) refusal() error {
+	if s.Waiting == s.Refused {
+		return cli.ErrWaiting
+	}
+	return cli.ErrSilent
 }
 
 // advise prints the notes that depend on the whole input.
@@ -72,7 +81,7 @@ func (r *linesRun) finish(ctx context.Context, result linesResult) (err error) {
 		return err
 	}
 	if result.Refused > 0 {
-		return cli.ErrSilent
+		return result.refusal()
 	}
 	mayBeEmpty := r.f.resume != "" || r.exports != nil
 	if !mayBeEmpty && sealed+result.Queued == 0 {
@@ -132,10 +141,10 @@ func (r *linesRun) summary(s linesResult) error {
 	if err != nil {
 		return err
 	}
-	if r.escalated > 0 {
-		r.a.Note("%s will commit once approved: see `exonode request list`", plural.Of(r.escalated, "refused event"))
+	if s.Waiting > 0 {
+		r.a.Note("%s will commit once approved: see `exonode request list`", plural.Of(s.Waiting, "refused event"))
 	}
-	if r.f.follow || s.Refused <= r.escalated+r.erasedConflicts {
+	if r.f.follow || s.Refused <= s.Waiting+r.erasedConflicts {
 		return nil
 	}
 	mapsIDs := r.mapping != nil && r.mapping.File().IDFrom != ""

@@ -97,7 +97,7 @@ async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 			"check the node with `exonode verify`",
 		);
 	const key = session.me?.open ? undefined : await loadKey();
-	await rpc("GovernanceService/Decide", {
+	const done = await rpc("GovernanceService/Decide", {
 		sequence,
 		reason,
 		message,
@@ -106,7 +106,17 @@ async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 		keyId: key?.id,
 		signature: key && (await sign(key, message)),
 	});
-	return word === "approve" ? "You approved the request." : "You rejected the request.";
+	if (word === "reject") return "You rejected the request.";
+	// The approval stands even if this call fails. The page then shows the ending with its next update.
+	const after = done.decided ? await rpc("GovernanceService/DescribeRequest", { sequence }).catch(() => undefined) : undefined;
+	if (after?.ending && !after.eventSequence) {
+		throw new ApiError(
+			"denied",
+			"Your approval is recorded, but the request has not taken effect",
+			"if the change is still needed, its requester must ask again",
+		);
+	}
+	return "You approved the request.";
 }
 
 /** @param {string} sequence @param {string} reason */
