@@ -58,6 +58,9 @@ type Token struct {
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
 	// Expired is set if the token or that certificate has expired by the cluster's clock.
 	Expired bool `json:"expired,omitempty"`
+	// Idle is how long the token has gone unused since a later token of its principal was first used. Only
+	// [Reader.PrincipalsWithUse] sets it.
+	Idle time.Duration `json:"-"`
 }
 
 // Suspension suspends a principal's grants. Scope is such as "workspace=prod gate=tool.execute"; an
@@ -119,6 +122,7 @@ func token(t *exonodev1.Token) Token {
 	out := Token{
 		ID: t.GetId(), Name: t.GetName(), Expires: unix(t.GetExpiresUnixNano()), Sequence: t.GetSequence(), By: t.GetIssuedBy(),
 		LastUsed: unix(t.GetLastUsedUnixNano()), UseUnknownBefore: unix(t.GetUseUnknownBeforeUnixNano()), Expired: t.GetExpired(),
+		Idle: time.Duration(t.GetIdleSeconds()) * time.Second,
 	}
 	if seconds := t.GetCertificateExpiresUnix(); seconds != 0 {
 		out.CertificateExpires = time.Unix(seconds, 0).UTC()
@@ -176,14 +180,27 @@ func (c *Client) RegisterCertificate(ctx context.Context, principal, name string
 
 // IssueToken registers a token, so that the cluster accepts it.
 func (c *Client) IssueToken(ctx context.Context, t NewToken) (uint64, error) {
+	return c.IssueTokenWith(ctx, t, nil)
+}
+
+// IssueTokenWith is like IssueToken. If the token needs approval, its request includes the caller's pending requests
+// for the principal's roles submitter, reader or auditor. Approvers then see and decide them together.
+func (c *Client) IssueTokenWith(ctx context.Context, t NewToken, requests []uint64) (uint64, error) {
 	return sequenceOf(invoke(ctx, c.Reader, once, (*services).IssueToken, &exonodev1.IssueTokenRequest{
-		Principal: t.Principal, Name: t.Name, TokenId: t.ID, TokenHash: t.Hash[:], TtlSeconds: int64(t.TTL / time.Second),
+		Principal: t.Principal, Name: t.Name, TokenId: t.ID, TokenHash: t.Hash[:], TtlSeconds: int64(t.TTL / time.Second), Includes: requests,
 	}))
 }
 
 // RevokeToken revokes a token.
 func (c *Client) RevokeToken(ctx context.Context, id string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*services).RevokeToken, &exonodev1.RevokeTokenRequest{TokenId: id}))
+	sequence, _, err := c.RevokeTokenWithWarning(ctx, id)
+	return sequence, err
+}
+
+// RevokeTokenWithWarning is like RevokeToken. If the token was in use, warning says so.
+func (c *Client) RevokeTokenWithWarning(ctx context.Context, id string) (sequence uint64, warning string, err error) {
+	res, err := invoke(ctx, c.Reader, once, (*services).RevokeToken, &exonodev1.RevokeTokenRequest{TokenId: id})
+	return res.GetSequence(), res.GetWarning(), err
 }
 
 // NewKey is a public key, with the signatures that prove who owns it (see docs/FORMAT.md).

@@ -31,6 +31,8 @@ type Description struct {
 	Target []Detail
 	// Deciders may still approve the request. It is empty if the caller may not see who has which role.
 	Deciders []string
+	// AwaitsCaller reports that the caller can give a missing approval, and MayReject that it can reject the request.
+	AwaitsCaller, MayReject bool
 	// Ending says how the request ended, and is "" while it is pending. Decisions and Outcome are then set too,
 	// if the caller may see the request's entry.
 	Ending    string
@@ -89,6 +91,9 @@ func (r Reader) DescribeRequest(ctx context.Context, sequence uint64) (Descripti
 		Findings: res.GetFindings(), Conditions: res.GetConditions(), Rejection: res.GetRejection(),
 		Deciders: res.GetDeciders(),
 		Ending:   res.GetEnding(),
+
+		AwaitsCaller: res.GetRequest().GetAwaitsCaller(),
+		MayReject:    res.GetMayReject(),
 	}
 	if res.GetEvent() != nil {
 		d.Event = new(chain.Event)

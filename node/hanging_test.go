@@ -127,7 +127,7 @@ var otherRoutes = strings.Split(strings.Join(strings.Fields(`
 	ArchiveService/RefillArchive,
 	CatalogService/RegisterKind, CatalogService/RetireKind, PolicyService/Amend, SignInService/SignIn,
 	AccessService/Grant, AccessService/Revoke, AccessService/IssueToken, AccessService/RevokeToken,
-	AccessService/RegisterKey, AccessService/RevokeKey, AccessService/Suspend, AccessService/Restore,
+	AccessService/RegisterKey, AccessService/RevokeKey, AccessService/Suspend, AccessService/Restore, AccessService/LockOut,
 	GovernanceService/Decide, GovernanceService/Withdraw, GovernanceService/Veto, GovernanceService/Authorize,
 	GovernanceService/DeclareEmergency, GovernanceService/CloseReview,
 	RedactionService/PlaceHold,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/files/damage"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/membership"
@@ -345,6 +346,9 @@ func (n *Node) Submit(ctx context.Context, caller nodeapi.Caller, events []chain
 func (n *Node) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error) {
 	return n.tokens.use.TokenUse(ctx)
 }
+
+// LastUse implements nodeapi.Tokens.
+func (n *Node) LastUse(token *gates.Token) time.Time { return n.tokens.use.Uses()(token).Last }
 
 // APIAddr returns the address where clients reach this node, as host:port.
 func (n *Node) APIAddr() string { return n.net.APIAddr() }

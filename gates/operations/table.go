@@ -63,6 +63,7 @@ const (
 	ledger     = "/exonode.v1.LedgerService/"
 	redaction  = "/exonode.v1.RedactionService/"
 	amend      = "/exonode.v1.PolicyService/Amend"
+	lockOut    = access + "LockOut"
 )
 
 var table = []Operation{
@@ -88,9 +89,9 @@ var table = []Operation{
 	{Action: "rotate the log's key", Name: catalog.KindChainRotate, Way: Act, Security: true, Routes: []string{cluster + "RotateLogKey"}},
 	{Action: "remove a node", Name: catalog.KindClusterPeerRemove, Way: Act, Security: true, Routes: []string{cluster + "Remove", cluster + "Leave"}},
 	{Action: "grant a role", Name: catalog.KindAuthGrant, Way: Act, Security: true, Routes: []string{access + "Grant"}},
-	{Action: "revoke a role", Name: catalog.KindAuthRevoke, Way: Act, Security: true, Routes: []string{access + "Revoke"}},
+	{Action: "revoke a role", Name: catalog.KindAuthRevoke, Way: Act, Security: true, Routes: []string{access + "Revoke", lockOut}},
 	{Action: "issue a token", Name: catalog.KindAuthTokenIssue, Way: Act, Security: true, Routes: []string{access + "IssueToken"}},
-	{Action: "revoke a token", Name: catalog.KindAuthTokenRevoke, Way: Act, Security: true, Routes: []string{access + "RevokeToken"}},
+	{Action: "revoke a token", Name: catalog.KindAuthTokenRevoke, Way: Act, Security: true, Routes: []string{access + "RevokeToken", lockOut}},
 	{Action: "erase payloads or record their loss", Name: catalog.KindChainRedact, Way: Act, Security: true, Routes: []string{
 		redaction + "Redact", "POST /v1/erasures", redaction + "RecordLoss",
 	}},
@@ -102,10 +103,10 @@ var table = []Operation{
 
 	{Action: "amend the policy", Name: catalog.KindGovernanceAmend, Way: Vital, Security: true, Routes: []string{amend}},
 	{Action: "supersede the policy", Name: catalog.KindGovernanceSupersede, Way: Vital, Security: true, Routes: []string{amend}},
-	{Action: "veto a request", Name: catalog.KindGovernanceVeto, Way: Vital, Routes: []string{governance + "Veto"}},
+	{Action: "veto a request", Name: catalog.KindGovernanceVeto, Way: Vital, Routes: []string{governance + "Veto", lockOut}},
 
 	{
-		Action: "suspend a principal", Name: catalog.KindAuthSuspend, Way: Immediate, Security: true, Routes: []string{access + "Suspend"},
+		Action: "suspend a principal", Name: catalog.KindAuthSuspend, Way: Immediate, Security: true, Routes: []string{access + "Suspend", lockOut},
 		Reason: "it must stop an attacker at once",
 	},
 	{
@@ -117,7 +118,7 @@ var table = []Operation{
 		Reason: "approvers need a key before they can approve",
 	},
 	{
-		Action: "revoke a signing key", Name: catalog.KindAuthKeyRevoke, Way: Immediate, Security: true, Routes: []string{access + "RevokeKey"},
+		Action: "revoke a signing key", Name: catalog.KindAuthKeyRevoke, Way: Immediate, Security: true, Routes: []string{access + "RevokeKey", lockOut},
 		Reason: "a stolen key must stop counting at once",
 	},
 	{
@@ -137,7 +138,7 @@ var table = []Operation{
 		Reason: "the approver is already the second person",
 	},
 	{
-		Action: "withdraw a request", Name: catalog.KindGovernanceWithdraw, Way: Immediate, Routes: []string{governance + "Withdraw"},
+		Action: "withdraw a request", Name: catalog.KindGovernanceWithdraw, Way: Immediate, Routes: []string{governance + "Withdraw", lockOut},
 		Reason: "it permits nothing",
 	},
 	{

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/exonode/exonode/gates"
 )
 
 // Caller is an authenticated caller.
@@ -52,6 +54,8 @@ func (Secret) MarshalText() ([]byte, error) { return []byte("[secret]"), nil }
 type Tokens interface {
 	// TokenUse returns the last use of each token on any node, by ID. It skips members that don't respond quickly.
 	TokenUse(ctx context.Context) (map[string]TokenUse, error)
+	// LastUse returns the last recorded use of a token, or the zero time. It asks no other member, and never waits.
+	LastUse(token *gates.Token) time.Time
 }
 
 // TokenUse is what the members have seen of a token; see exonode.v1.Token.
@@ -60,4 +64,6 @@ type TokenUse struct {
 	Last, UnknownBefore int64
 	// CertificateExpires is zero unless a certificate with the token's key has been seen.
 	CertificateExpires time.Time
+	// Idle is how long the token has gone unused since a later token of its principal was first used.
+	Idle time.Duration
 }

@@ -131,6 +131,7 @@ var needs = map[string]need{
 	"/exonode.v1.AccessService/RevokeKey":      changes,                                                        // the caller's own, or any as a judge
 	"/exonode.v1.AccessService/Suspend":        {roles: []gates.Role{gates.Judge}, acts: true},
 	"/exonode.v1.AccessService/Restore":        {roles: []gates.Role{gates.Judge}, acts: true},
+	"/exonode.v1.AccessService/LockOut":        {roles: []gates.Role{gates.Operator, gates.Judge}, everywhere: true, acts: true},
 
 	// The state machine checks who may decide a request, according to policy. Lists contain the
 	// caller's own requests, and those that it may see.

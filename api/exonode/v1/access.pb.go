@@ -290,8 +290,11 @@ type Token struct {
 	// When the certificate expires that was last seen with this key, in Unix seconds; 0 if none was. It is set only with
 	// ListPrincipalsRequest.token_use.
 	CertificateExpiresUnix int64 `protobuf:"varint,9,opt,name=certificate_expires_unix,json=certificateExpiresUnix,proto3" json:"certificate_expires_unix,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// How long the token has gone unused since a later token of its principal was first used; 0 if none was. It is set
+	// only with ListPrincipalsRequest.token_use.
+	IdleSeconds   int64 `protobuf:"varint,10,opt,name=idle_seconds,json=idleSeconds,proto3" json:"idle_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
@@ -383,6 +386,13 @@ func (x *Token) GetExpired() bool {
 func (x *Token) GetCertificateExpiresUnix() int64 {
 	if x != nil {
 		return x.CertificateExpiresUnix
+	}
+	return 0
+}
+
+func (x *Token) GetIdleSeconds() int64 {
+	if x != nil {
+		return x.IdleSeconds
 	}
 	return 0
 }
@@ -923,7 +933,10 @@ type IssueTokenRequest struct {
 	// ttl_seconds counts from the entry's time; 0 is for ever.
 	TtlSeconds int64 `protobuf:"varint,5,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
 	// The client certificate (DER) whose key has this hash, if any. The chain doesn't keep it, but the nodes note its dates.
-	Certificate   []byte `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	Certificate []byte `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	// The caller's pending requests for roles of the same principal, at most 8. If the token needs approval, its request
+	// includes them.
+	Includes      []uint64 `protobuf:"varint,7,rep,packed,name=includes,proto3" json:"includes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -996,6 +1009,13 @@ func (x *IssueTokenRequest) GetTtlSeconds() int64 {
 func (x *IssueTokenRequest) GetCertificate() []byte {
 	if x != nil {
 		return x.Certificate
+	}
+	return nil
+}
+
+func (x *IssueTokenRequest) GetIncludes() []uint64 {
+	if x != nil {
+		return x.Includes
 	}
 	return nil
 }
@@ -1096,7 +1116,9 @@ func (x *RevokeTokenRequest) GetTokenId() string {
 type RevokeTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The sequence of the entry that did it.
-	Sequence      uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// Says that the token was in use, and when, unless the call itself came with that token.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1136,6 +1158,13 @@ func (x *RevokeTokenResponse) GetSequence() uint64 {
 		return x.Sequence
 	}
 	return 0
+}
+
+func (x *RevokeTokenResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 // RegisterKeyRequest asks for RegisterKey.
@@ -1597,6 +1626,235 @@ func (x *RestoreResponse) GetSequence() uint64 {
 	return 0
 }
 
+// LockOutRequest asks for LockOut.
+type LockOutRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The principal to lock out.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The chain records it with revoked keys and ended requests. The default is "locked out".
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Only lists the principal's access, and changes nothing.
+	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockOutRequest) Reset() {
+	*x = LockOutRequest{}
+	mi := &file_exonode_v1_access_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockOutRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockOutRequest) ProtoMessage() {}
+
+func (x *LockOutRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_access_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockOutRequest.ProtoReflect.Descriptor instead.
+func (*LockOutRequest) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_access_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *LockOutRequest) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *LockOutRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *LockOutRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// LockOutResponse answers a LockOutRequest.
+type LockOutResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The access that the principal had before the call, or has now.
+	Items []*LockOutItem `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	// Set if all items have ended.
+	LockedOut bool `protobuf:"varint,2,opt,name=locked_out,json=lockedOut,proto3" json:"locked_out,omitempty"`
+	// The result as one line for people. It says whether the principal can still act.
+	Summary string `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	// What a lock-out can't end, such as copies of the tokens that the principal has issued.
+	Notes         []string `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockOutResponse) Reset() {
+	*x = LockOutResponse{}
+	mi := &file_exonode_v1_access_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockOutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockOutResponse) ProtoMessage() {}
+
+func (x *LockOutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_access_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockOutResponse.ProtoReflect.Descriptor instead.
+func (*LockOutResponse) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_access_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *LockOutResponse) GetItems() []*LockOutItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+func (x *LockOutResponse) GetLockedOut() bool {
+	if x != nil {
+		return x.LockedOut
+	}
+	return false
+}
+
+func (x *LockOutResponse) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *LockOutResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// LockOutItem is one part of a principal's access.
+type LockOutItem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A phrase for people, such as "token 3k5ma7qwzx (laptop)".
+	What string `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
+	// "ended", "waiting" (for the approval of request) or "open".
+	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	// The entry that ended it, if this call made one.
+	Sequence uint64 `protobuf:"varint,3,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The request that would end it.
+	Request uint64 `protobuf:"varint,4,opt,name=request,proto3" json:"request,omitempty"`
+	// Why it hasn't ended, and what to do. A dry run knows only some of the reasons.
+	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	// If the item is a pending request that the caller can end by a signed rejection: that request. Reject it before the
+	// lock-out, which can only veto it.
+	Rejectable    uint64 `protobuf:"varint,6,opt,name=rejectable,proto3" json:"rejectable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockOutItem) Reset() {
+	*x = LockOutItem{}
+	mi := &file_exonode_v1_access_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockOutItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockOutItem) ProtoMessage() {}
+
+func (x *LockOutItem) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_access_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockOutItem.ProtoReflect.Descriptor instead.
+func (*LockOutItem) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_access_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *LockOutItem) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *LockOutItem) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *LockOutItem) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *LockOutItem) GetRequest() uint64 {
+	if x != nil {
+		return x.Request
+	}
+	return 0
+}
+
+func (x *LockOutItem) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *LockOutItem) GetRejectable() uint64 {
+	if x != nil {
+		return x.Rejectable
+	}
+	return 0
+}
+
 var File_exonode_v1_access_proto protoreflect.FileDescriptor
 
 const file_exonode_v1_access_proto_rawDesc = "" +
@@ -1622,7 +1880,7 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\x02 \x01(\fR\tpublicKey\x12\x18\n" +
 	"\arevoked\x18\x03 \x01(\bR\arevoked\x12\x1a\n" +
-	"\bsequence\x18\x04 \x01(\x04R\bsequence\"\xd3\x02\n" +
+	"\bsequence\x18\x04 \x01(\x04R\bsequence\"\xf6\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12*\n" +
@@ -1632,7 +1890,9 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\x13last_used_unix_nano\x18\x06 \x01(\x03R\x10lastUsedUnixNano\x12>\n" +
 	"\x1cuse_unknown_before_unix_nano\x18\a \x01(\x03R\x18useUnknownBeforeUnixNano\x12\x18\n" +
 	"\aexpired\x18\b \x01(\bR\aexpired\x128\n" +
-	"\x18certificate_expires_unix\x18\t \x01(\x03R\x16certificateExpiresUnix\"z\n" +
+	"\x18certificate_expires_unix\x18\t \x01(\x03R\x16certificateExpiresUnix\x12!\n" +
+	"\fidle_seconds\x18\n" +
+	" \x01(\x03R\vidleSeconds\"z\n" +
 	"\n" +
 	"Suspension\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
@@ -1667,7 +1927,7 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x14\n" +
 	"\x05scope\x18\x03 \x01(\tR\x05scope\",\n" +
 	"\x0eRevokeResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xc2\x01\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xde\x01\n" +
 	"\x11IssueTokenRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -1676,13 +1936,15 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"token_hash\x18\x04 \x01(\fR\ttokenHash\x12\x1f\n" +
 	"\vttl_seconds\x18\x05 \x01(\x03R\n" +
 	"ttlSeconds\x12 \n" +
-	"\vcertificate\x18\x06 \x01(\fR\vcertificate\"0\n" +
+	"\vcertificate\x18\x06 \x01(\fR\vcertificate\x12\x1a\n" +
+	"\bincludes\x18\a \x03(\x04R\bincludes\"0\n" +
 	"\x12IssueTokenResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\"/\n" +
 	"\x12RevokeTokenRequest\x12\x19\n" +
-	"\btoken_id\x18\x01 \x01(\tR\atokenId\"1\n" +
+	"\btoken_id\x18\x01 \x01(\tR\atokenId\"K\n" +
 	"\x13RevokeTokenResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xc2\x01\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\xc2\x01\n" +
 	"\x12RegisterKeyRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x1d\n" +
 	"\n" +
@@ -1710,7 +1972,26 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\"-\n" +
 	"\x0fRestoreResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence2\xf1\x05\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\"_\n" +
+	"\x0eLockOutRequest\x12\x1c\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x8f\x01\n" +
+	"\x0fLockOutResponse\x12-\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.exonode.v1.LockOutItemR\x05items\x12\x1d\n" +
+	"\n" +
+	"locked_out\x18\x02 \x01(\bR\tlockedOut\x12\x18\n" +
+	"\asummary\x18\x03 \x01(\tR\asummary\x12\x14\n" +
+	"\x05notes\x18\x04 \x03(\tR\x05notes\"\x9f\x01\n" +
+	"\vLockOutItem\x12\x12\n" +
+	"\x04what\x18\x01 \x01(\tR\x04what\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1a\n" +
+	"\bsequence\x18\x03 \x01(\x04R\bsequence\x12\x18\n" +
+	"\arequest\x18\x04 \x01(\x04R\arequest\x12\x10\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12\x1e\n" +
+	"\n" +
+	"rejectable\x18\x06 \x01(\x04R\n" +
+	"rejectable2\xb5\x06\n" +
 	"\rAccessService\x12D\n" +
 	"\x06WhoAmI\x12\x19.exonode.v1.WhoAmIRequest\x1a\x1a.exonode.v1.WhoAmIResponse\"\x03\x90\x02\x01\x12\\\n" +
 	"\x0eListPrincipals\x12!.exonode.v1.ListPrincipalsRequest\x1a\".exonode.v1.ListPrincipalsResponse\"\x03\x90\x02\x01\x12<\n" +
@@ -1722,7 +2003,8 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\vRegisterKey\x12\x1e.exonode.v1.RegisterKeyRequest\x1a\x1f.exonode.v1.RegisterKeyResponse\x12H\n" +
 	"\tRevokeKey\x12\x1c.exonode.v1.RevokeKeyRequest\x1a\x1d.exonode.v1.RevokeKeyResponse\x12B\n" +
 	"\aSuspend\x12\x1a.exonode.v1.SuspendRequest\x1a\x1b.exonode.v1.SuspendResponse\x12B\n" +
-	"\aRestore\x12\x1a.exonode.v1.RestoreRequest\x1a\x1b.exonode.v1.RestoreResponseB5Z3github.com/exonode/exonode/api/exonode/v1;exonodev1b\x06proto3"
+	"\aRestore\x12\x1a.exonode.v1.RestoreRequest\x1a\x1b.exonode.v1.RestoreResponse\x12B\n" +
+	"\aLockOut\x12\x1a.exonode.v1.LockOutRequest\x1a\x1b.exonode.v1.LockOutResponseB5Z3github.com/exonode/exonode/api/exonode/v1;exonodev1b\x06proto3"
 
 var (
 	file_exonode_v1_access_proto_rawDescOnce sync.Once
@@ -1736,7 +2018,7 @@ func file_exonode_v1_access_proto_rawDescGZIP() []byte {
 	return file_exonode_v1_access_proto_rawDescData
 }
 
-var file_exonode_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_exonode_v1_access_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_exonode_v1_access_proto_goTypes = []any{
 	(*Principal)(nil),              // 0: exonode.v1.Principal
 	(*RoleGrant)(nil),              // 1: exonode.v1.RoleGrant
@@ -1763,6 +2045,9 @@ var file_exonode_v1_access_proto_goTypes = []any{
 	(*SuspendResponse)(nil),        // 22: exonode.v1.SuspendResponse
 	(*RestoreRequest)(nil),         // 23: exonode.v1.RestoreRequest
 	(*RestoreResponse)(nil),        // 24: exonode.v1.RestoreResponse
+	(*LockOutRequest)(nil),         // 25: exonode.v1.LockOutRequest
+	(*LockOutResponse)(nil),        // 26: exonode.v1.LockOutResponse
+	(*LockOutItem)(nil),            // 27: exonode.v1.LockOutItem
 }
 var file_exonode_v1_access_proto_depIdxs = []int32{
 	1,  // 0: exonode.v1.Principal.grants:type_name -> exonode.v1.RoleGrant
@@ -1771,31 +2056,34 @@ var file_exonode_v1_access_proto_depIdxs = []int32{
 	4,  // 3: exonode.v1.Principal.suspensions:type_name -> exonode.v1.Suspension
 	0,  // 4: exonode.v1.WhoAmIResponse.principal:type_name -> exonode.v1.Principal
 	0,  // 5: exonode.v1.ListPrincipalsResponse.principals:type_name -> exonode.v1.Principal
-	5,  // 6: exonode.v1.AccessService.WhoAmI:input_type -> exonode.v1.WhoAmIRequest
-	7,  // 7: exonode.v1.AccessService.ListPrincipals:input_type -> exonode.v1.ListPrincipalsRequest
-	9,  // 8: exonode.v1.AccessService.Grant:input_type -> exonode.v1.GrantRequest
-	11, // 9: exonode.v1.AccessService.Revoke:input_type -> exonode.v1.RevokeRequest
-	13, // 10: exonode.v1.AccessService.IssueToken:input_type -> exonode.v1.IssueTokenRequest
-	15, // 11: exonode.v1.AccessService.RevokeToken:input_type -> exonode.v1.RevokeTokenRequest
-	17, // 12: exonode.v1.AccessService.RegisterKey:input_type -> exonode.v1.RegisterKeyRequest
-	19, // 13: exonode.v1.AccessService.RevokeKey:input_type -> exonode.v1.RevokeKeyRequest
-	21, // 14: exonode.v1.AccessService.Suspend:input_type -> exonode.v1.SuspendRequest
-	23, // 15: exonode.v1.AccessService.Restore:input_type -> exonode.v1.RestoreRequest
-	6,  // 16: exonode.v1.AccessService.WhoAmI:output_type -> exonode.v1.WhoAmIResponse
-	8,  // 17: exonode.v1.AccessService.ListPrincipals:output_type -> exonode.v1.ListPrincipalsResponse
-	10, // 18: exonode.v1.AccessService.Grant:output_type -> exonode.v1.GrantResponse
-	12, // 19: exonode.v1.AccessService.Revoke:output_type -> exonode.v1.RevokeResponse
-	14, // 20: exonode.v1.AccessService.IssueToken:output_type -> exonode.v1.IssueTokenResponse
-	16, // 21: exonode.v1.AccessService.RevokeToken:output_type -> exonode.v1.RevokeTokenResponse
-	18, // 22: exonode.v1.AccessService.RegisterKey:output_type -> exonode.v1.RegisterKeyResponse
-	20, // 23: exonode.v1.AccessService.RevokeKey:output_type -> exonode.v1.RevokeKeyResponse
-	22, // 24: exonode.v1.AccessService.Suspend:output_type -> exonode.v1.SuspendResponse
-	24, // 25: exonode.v1.AccessService.Restore:output_type -> exonode.v1.RestoreResponse
-	16, // [16:26] is the sub-list for method output_type
-	6,  // [6:16] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	27, // 6: exonode.v1.LockOutResponse.items:type_name -> exonode.v1.LockOutItem
+	5,  // 7: exonode.v1.AccessService.WhoAmI:input_type -> exonode.v1.WhoAmIRequest
+	7,  // 8: exonode.v1.AccessService.ListPrincipals:input_type -> exonode.v1.ListPrincipalsRequest
+	9,  // 9: exonode.v1.AccessService.Grant:input_type -> exonode.v1.GrantRequest
+	11, // 10: exonode.v1.AccessService.Revoke:input_type -> exonode.v1.RevokeRequest
+	13, // 11: exonode.v1.AccessService.IssueToken:input_type -> exonode.v1.IssueTokenRequest
+	15, // 12: exonode.v1.AccessService.RevokeToken:input_type -> exonode.v1.RevokeTokenRequest
+	17, // 13: exonode.v1.AccessService.RegisterKey:input_type -> exonode.v1.RegisterKeyRequest
+	19, // 14: exonode.v1.AccessService.RevokeKey:input_type -> exonode.v1.RevokeKeyRequest
+	21, // 15: exonode.v1.AccessService.Suspend:input_type -> exonode.v1.SuspendRequest
+	23, // 16: exonode.v1.AccessService.Restore:input_type -> exonode.v1.RestoreRequest
+	25, // 17: exonode.v1.AccessService.LockOut:input_type -> exonode.v1.LockOutRequest
+	6,  // 18: exonode.v1.AccessService.WhoAmI:output_type -> exonode.v1.WhoAmIResponse
+	8,  // 19: exonode.v1.AccessService.ListPrincipals:output_type -> exonode.v1.ListPrincipalsResponse
+	10, // 20: exonode.v1.AccessService.Grant:output_type -> exonode.v1.GrantResponse
+	12, // 21: exonode.v1.AccessService.Revoke:output_type -> exonode.v1.RevokeResponse
+	14, // 22: exonode.v1.AccessService.IssueToken:output_type -> exonode.v1.IssueTokenResponse
+	16, // 23: exonode.v1.AccessService.RevokeToken:output_type -> exonode.v1.RevokeTokenResponse
+	18, // 24: exonode.v1.AccessService.RegisterKey:output_type -> exonode.v1.RegisterKeyResponse
+	20, // 25: exonode.v1.AccessService.RevokeKey:output_type -> exonode.v1.RevokeKeyResponse
+	22, // 26: exonode.v1.AccessService.Suspend:output_type -> exonode.v1.SuspendResponse
+	24, // 27: exonode.v1.AccessService.Restore:output_type -> exonode.v1.RestoreResponse
+	26, // 28: exonode.v1.AccessService.LockOut:output_type -> exonode.v1.LockOutResponse
+	18, // [18:29] is the sub-list for method output_type
+	7,  // [7:18] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_access_proto_init() }
@@ -1810,7 +2098,7 @@ func file_exonode_v1_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_access_proto_rawDesc), len(file_exonode_v1_access_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

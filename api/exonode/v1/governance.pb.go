@@ -83,7 +83,10 @@ type Request struct {
 	// The pending request that would veto this one, or 0. It is set in every state.
 	Veto uint64 `protobuf:"varint,26,opt,name=veto,proto3" json:"veto,omitempty"`
 	// The judge who has asked for that veto.
-	VetoBy        string `protobuf:"bytes,27,opt,name=veto_by,json=vetoBy,proto3" json:"veto_by,omitempty"`
+	VetoBy string `protobuf:"bytes,27,opt,name=veto_by,json=vetoBy,proto3" json:"veto_by,omitempty"`
+	// The pending requests for roles that this request for a token includes. Show and decide them with it. Each needs its
+	// own signature.
+	Includes      []uint64 `protobuf:"varint,28,rep,packed,name=includes,proto3" json:"includes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -305,6 +308,13 @@ func (x *Request) GetVetoBy() string {
 		return x.VetoBy
 	}
 	return ""
+}
+
+func (x *Request) GetIncludes() []uint64 {
+	if x != nil {
+		return x.Includes
+	}
+	return nil
 }
 
 // TeamNeed is a number of approvals that a request still needs from some teams.
@@ -2633,7 +2643,7 @@ var File_exonode_v1_governance_proto protoreflect.FileDescriptor
 const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\n" +
 	"\x1bexonode/v1/governance.proto\x12\n" +
-	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xee\x06\n" +
+	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\x8a\a\n" +
 	"\aRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12\x16\n" +
@@ -2663,7 +2673,8 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\asummary\x18\x18 \x01(\tR\asummary\x12\x14\n" +
 	"\x05stuck\x18\x19 \x01(\bR\x05stuck\x12\x12\n" +
 	"\x04veto\x18\x1a \x01(\x04R\x04veto\x12\x17\n" +
-	"\aveto_by\x18\x1b \x01(\tR\x06vetoBy\x1a8\n" +
+	"\aveto_by\x18\x1b \x01(\tR\x06vetoBy\x12\x1a\n" +
+	"\bincludes\x18\x1c \x03(\x04R\bincludes\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

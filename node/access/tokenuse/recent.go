@@ -12,7 +12,8 @@ import (
 	"github.com/exonode/exonode/node/upkeep/runout"
 )
 
-// This file records uses more finely as a token's end comes near, to tell whether it has been replaced.
+// This file records uses more finely as a token's end comes near, and once it has a successor, to tell whether it has
+// been replaced.
 
 // flushEvery is the shortest time between two changes of the shared record by repeated uses.
 const flushEvery = time.Second
@@ -27,6 +28,26 @@ func (r Record) unrecorded(token *gates.Token, at int64) time.Duration {
 		gap = min(gap, c.Until.Sub(time.Unix(0, at))/64)
 	}
 	return max(gap, time.Second)
+}
+
+// gapAfter is like unrecorded, but shorter for a while after the first use of a later token of the same principal.
+func (r Record) gapAfter(token *gates.Token, at int64) time.Duration {
+	gap := r.unrecorded(token, at)
+	if succeeded := r.Tokens[token.ID].Succeeded; succeeded != 0 {
+		gap = min(gap, time.Duration(at-succeeded)/64)
+	}
+	return max(gap, time.Second)
+}
+
+// idle returns how long a token has gone unused since a later token of its principal was first used.
+func (r Record) idle(token *gates.Token, now time.Time) time.Duration {
+	last := r.last(token)
+	succeeded := r.Tokens[token.ID].Succeeded
+	if last == 0 || succeeded == 0 {
+		return 0
+	}
+	unusedFrom := max(succeeded, last+int64(r.gapAfter(token, last)))
+	return max(0, time.Duration(now.UnixNano()-unusedFrom))
 }
 
 // noteSuccessors sets Succeeded for the tokens that have been used. It changes the record's map.

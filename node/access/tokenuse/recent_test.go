@@ -71,3 +71,38 @@ func TestSuccessionOutlastsTheSuccessor(t *testing.T) {
 		t.Errorf("it was succeeded at %v, want %v", got, switched)
 	}
 }
+
+// TestIdle checks that a token isn't idle while any member sees it in use, although it is far from its end.
+func TestIdle(t *testing.T) {
+	c := newChain()
+	a := start(t, c, nil)
+	b := start(t, c, a)
+	old := c.issue("old", 0)
+	next := c.issue("next", 0)
+	idle := func() time.Duration {
+		a.flush()
+		all, err := b.TokenUse(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all[old.ID].Idle
+	}
+	a.Note(old, c.now)
+	c.pass(10 * time.Minute)
+	if got := idle(); got != 0 {
+		t.Errorf("before its successor is used, it is idle for %v", got)
+	}
+	b.Note(next, c.now)
+	b.Sync(t.Context())
+	for range 30 { // one host still has the old token
+		c.pass(time.Minute)
+		a.Note(old, c.now)
+		if got := idle(); got != 0 {
+			t.Fatalf("right after a use, it is idle for %v", got)
+		}
+	}
+	c.pass(10 * time.Minute)
+	if got := idle(); got < 9*time.Minute || got > 10*time.Minute {
+		t.Errorf("ten minutes after its last use, it is idle for %v", got)
+	}
+}

@@ -115,7 +115,7 @@ func (t *Tracker) Note(token gates.Token, now time.Time) {
 	switch {
 	case at-last >= int64(resolution):
 		t.Add(Record{Tokens: map[string]use{token.ID: {Issued: token.Sequence, At: at}}})
-	case at-last >= int64(record.unrecorded(&token, last)):
+	case at-last >= int64(record.gapAfter(&token, last)):
 		t.again.note(&token, at)
 	}
 }
@@ -142,7 +142,7 @@ func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, er
 	defer cancel()
 	tokens, _ := t.chain.Tokens()
 	for _, token := range tokens {
-		u := nodeapi.TokenUse{Last: record.last(&token)}
+		u := nodeapi.TokenUse{Last: record.last(&token), Idle: record.idle(&token, t.chain.Now())}
 		u.CertificateExpires = record.Certificates[token.ID].Until
 		if u.Last == 0 {
 			// Operators must be able to list and revoke tokens even if an entry can't be read.

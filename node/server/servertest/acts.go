@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -53,3 +54,6 @@ func (n *Node) Purged(context.Context, uint64) ([]nodeapi.MemberPurge, error) {
 
 // TokenUse implements nodeapi.Tokens: no token was used.
 func (n *Node) TokenUse(context.Context) (map[string]nodeapi.TokenUse, error) { return nil, nil }
+
+// LastUse implements nodeapi.Tokens.
+func (n *Node) LastUse(*gates.Token) time.Time { return time.Time{} }

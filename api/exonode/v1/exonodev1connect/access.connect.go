@@ -57,6 +57,8 @@ const (
 	AccessServiceSuspendProcedure = "/exonode.v1.AccessService/Suspend"
 	// AccessServiceRestoreProcedure is the fully-qualified name of the AccessService's Restore RPC.
 	AccessServiceRestoreProcedure = "/exonode.v1.AccessService/Restore"
+	// AccessServiceLockOutProcedure is the fully-qualified name of the AccessService's LockOut RPC.
+	AccessServiceLockOutProcedure = "/exonode.v1.AccessService/LockOut"
 )
 
 // AccessServiceClient is a client for the exonode.v1.AccessService service.
@@ -82,6 +84,9 @@ type AccessServiceClient interface {
 	Suspend(context.Context, *v1.SuspendRequest) (*v1.SuspendResponse, error)
 	// Restore lifts a suspension.
 	Restore(context.Context, *v1.RestoreRequest) (*v1.RestoreResponse, error)
+	// LockOut ends all of a principal's access, as far as the caller may. It continues after a part that is refused or
+	// needs approval, and reports each part. Repeating it opens no second request.
+	LockOut(context.Context, *v1.LockOutRequest) (*v1.LockOutResponse, error)
 }
 
 // NewAccessServiceClient constructs a client for the exonode.v1.AccessService service. By default,
@@ -157,6 +162,12 @@ func NewAccessServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(accessServiceMethods.ByName("Restore")),
 			connect.WithClientOptions(opts...),
 		),
+		lockOut: connect.NewClient[v1.LockOutRequest, v1.LockOutResponse](
+			httpClient,
+			baseURL+AccessServiceLockOutProcedure,
+			connect.WithSchema(accessServiceMethods.ByName("LockOut")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -172,6 +183,7 @@ type accessServiceClient struct {
 	revokeKey      *connect.Client[v1.RevokeKeyRequest, v1.RevokeKeyResponse]
 	suspend        *connect.Client[v1.SuspendRequest, v1.SuspendResponse]
 	restore        *connect.Client[v1.RestoreRequest, v1.RestoreResponse]
+	lockOut        *connect.Client[v1.LockOutRequest, v1.LockOutResponse]
 }
 
 // WhoAmI calls exonode.v1.AccessService.WhoAmI.
@@ -264,6 +276,15 @@ func (c *accessServiceClient) Restore(ctx context.Context, req *v1.RestoreReques
 	return nil, err
 }
 
+// LockOut calls exonode.v1.AccessService.LockOut.
+func (c *accessServiceClient) LockOut(ctx context.Context, req *v1.LockOutRequest) (*v1.LockOutResponse, error) {
+	response, err := c.lockOut.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // AccessServiceHandler is an implementation of the exonode.v1.AccessService service.
 type AccessServiceHandler interface {
 	// WhoAmI returns the caller, with what it may do.
@@ -287,6 +308,9 @@ type AccessServiceHandler interface {
 	Suspend(context.Context, *v1.SuspendRequest) (*v1.SuspendResponse, error)
 	// Restore lifts a suspension.
 	Restore(context.Context, *v1.RestoreRequest) (*v1.RestoreResponse, error)
+	// LockOut ends all of a principal's access, as far as the caller may. It continues after a part that is refused or
+	// needs approval, and reports each part. Repeating it opens no second request.
+	LockOut(context.Context, *v1.LockOutRequest) (*v1.LockOutResponse, error)
 }
 
 // NewAccessServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -358,6 +382,12 @@ func NewAccessServiceHandler(svc AccessServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(accessServiceMethods.ByName("Restore")),
 		connect.WithHandlerOptions(opts...),
 	)
+	accessServiceLockOutHandler := connect.NewUnaryHandlerSimple(
+		AccessServiceLockOutProcedure,
+		svc.LockOut,
+		connect.WithSchema(accessServiceMethods.ByName("LockOut")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/exonode.v1.AccessService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case AccessServiceWhoAmIProcedure:
@@ -380,6 +410,8 @@ func NewAccessServiceHandler(svc AccessServiceHandler, opts ...connect.HandlerOp
 			accessServiceSuspendHandler.ServeHTTP(w, r)
 		case AccessServiceRestoreProcedure:
 			accessServiceRestoreHandler.ServeHTTP(w, r)
+		case AccessServiceLockOutProcedure:
+			accessServiceLockOutHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -427,4 +459,8 @@ func (UnimplementedAccessServiceHandler) Suspend(context.Context, *v1.SuspendReq
 
 func (UnimplementedAccessServiceHandler) Restore(context.Context, *v1.RestoreRequest) (*v1.RestoreResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.AccessService.Restore is not implemented"))
+}
+
+func (UnimplementedAccessServiceHandler) LockOut(context.Context, *v1.LockOutRequest) (*v1.LockOutResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.AccessService.LockOut is not implemented"))
 }

@@ -29,6 +29,12 @@ func (s *Service) requestFor(ctx context.Context, state gates.State, r *gates.Re
 	if describe.AboutNode(r.Workspace, r.Kind) && (v.Open() || v.Decides(r)) {
 		out.Title = cmp.Or(s.titleFromEntry(ctx, r), out.Title)
 	}
+	var roles []string
+	for _, grant := range included(state, r) {
+		out.Includes = append(out.Includes, grant.Sequence)
+		roles = append(roles, grant.Subject)
+	}
+	out.Title += describe.WithRoles(roles)
 	if out.GetState() != "open" {
 		return out
 	}
@@ -40,6 +46,19 @@ func (s *Service) requestFor(ctx context.Context, state gates.State, r *gates.Re
 	out.Lacks = needs.String()
 	out.AwaitsCaller = state.Awaits(r, s.Reader.Caller(ctx).Principal) == nil
 	return out
+}
+
+// included returns the pending requests that a request includes.
+func included(state gates.State, r *gates.Request) (all []gates.Request) {
+	asked := func(r *gates.Request) describe.Asked {
+		return describe.Asked{Sequence: r.Sequence, Workspace: r.Workspace, Kind: r.Kind, ID: r.ID, Subject: r.Subject, Actor: r.Actor}
+	}
+	for _, seq := range asked(r).Named() {
+		if other, pending := state.Request(seq); pending && asked(r).Includes(asked(&other)) {
+			all = append(all, other)
+		}
+	}
+	return all
 }
 
 // titleFromEntry returns the title of a request by its event, or "" if that can't be read.
@@ -189,7 +208,9 @@ func (s *Service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 	h := &entry.Header
 	out.Event = api.EventToProto(&p.Event)
 	out.Epoch = h.Epoch
-	out.Request.Title = titleOf(&p)
+	if len(out.GetRequest().GetIncludes()) == 0 { // otherwise, the title names the roles
+		out.Request.Title = titleOf(&p)
+	}
 	out.Request.OpenedUnixNano = h.Time
 	out.Request.Summary = describe.Summary(&p.Event)
 	if amendment, ok := describe.Amendment(p.Workspace, p.Kind, p.Payload); ok {

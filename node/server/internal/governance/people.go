@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/x509"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -15,6 +18,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // WhoAmI implements exonodev1connect.AccessServiceHandler.
@@ -49,6 +53,7 @@ func (s *Service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 			for _, t := range p.GetTokens() {
 				t.LastUsedUnixNano = use[t.GetId()].Last
 				t.UseUnknownBeforeUnixNano = use[t.GetId()].UnknownBefore
+				t.IdleSeconds = int64(use[t.GetId()].Idle / time.Second)
 				if expires := use[t.GetId()].CertificateExpires; !expires.IsZero() {
 					t.CertificateExpiresUnix = expires.Unix()
 				}
@@ -145,15 +150,22 @@ func (s *Service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenReque
 	if err != nil {
 		return nil, err
 	}
-	seq, err := s.seal(ctx, catalog.AuthTokenIssue{
+	if len(req.GetIncludes()) > describe.MaxIncluded {
+		return nil, &api.Error{Code: api.BadField, Field: "includes", Message: fmt.Sprintf("includes has more than %d requests", describe.MaxIncluded)}
+	}
+	act := nodeapi.Act{Payload: catalog.AuthTokenIssue{
 		TokenID: req.GetTokenId(), CredentialName: req.GetName(), AgentID: req.GetPrincipal(), TTLSecs: req.GetTtlSeconds(),
 		TokenHash: hex.EncodeToString(req.GetTokenHash()),
-	})
+	}}
+	if len(req.GetIncludes()) > 0 {
+		act.ID = describe.IncludingID(req.GetIncludes(), rand.Text())
+	}
+	ack, err := s.Node.Seal(ctx, s.Reader.Caller(ctx), act)
 	registers := cert != nil && (err == nil || api.CodeOf(err) == api.Escalated)
 	if registers {
 		s.Node.NoteCertificate(cert)
 	}
-	return &exonodev1.IssueTokenResponse{Sequence: seq}, err
+	return &exonodev1.IssueTokenResponse{Sequence: ack.Sequence}, err
 }
 
 // certificateOf returns the certificate that a request registers, or nil if it has none.
@@ -174,8 +186,32 @@ func certificateOf(req *exonodev1.IssueTokenRequest) (*x509.Certificate, error) 
 
 // RevokeToken implements exonodev1connect.AccessServiceHandler.
 func (s *Service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
+	warning := s.inUse(ctx, req.GetTokenId()) // the record of a token's use ends with the token
 	seq, err := s.revokeToken(ctx, req.GetTokenId())
-	return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
+	if err != nil {
+		return nil, err
+	}
+	return &exonodev1.RevokeTokenResponse{Sequence: seq, Warning: warning}, nil
+}
+
+// inUseFor is how long a token counts as in use after a call. Some jobs run only once a week.
+const inUseFor = 8 * 24 * time.Hour
+
+// inUse returns the warning for the revocation of a token that is in use, or "". It doesn't wait for anything.
+func (s *Service) inUse(ctx context.Context, id string) string {
+	token, known := s.Reader.View().Gates().Token(id)
+	now := s.Reader.Now()
+	expired := token.Expires != 0 && token.Expires <= now.UnixNano()
+	usedByThisCall := strings.HasSuffix(s.Reader.Caller(ctx).Credential, ":"+id)
+	if !known || expired || usedByThisCall {
+		return ""
+	}
+	last := s.Node.LastUse(&token)
+	if now.Sub(last) > inUseFor {
+		return ""
+	}
+	return fmt.Sprintf("token %s of %s was in use at %s, and may have been since. A program that still has it is refused until it gets a new token.",
+		id, token.Principal, last.UTC().Format(time.RFC3339))
 }
 
 func (s *Service) revokeToken(ctx context.Context, id string) (uint64, error) {
