@@ -101,7 +101,7 @@ func TestModesHasAllInputs(t *testing.T) {
 		if strings.HasPrefix(in.name, "--") {
 			place = " (.* )?" + in.name + place
 		}
-		if !regexp.MustCompile(`(?m)^(exec exonode|start \w+) ` + in.command + place).Match(script) {
+		if !regexp.MustCompile(`(?m)^(exec exonode|status \d exonode|start \w+) ` + in.command + place).Match(script) {
 			t.Errorf("add `%s` to testdata/modes/modes.txtar, or to notInModes", input)
 		}
 	}

@@ -53,11 +53,17 @@ func TestAdviceTokenRunsOut(t *testing.T) {
 	c.sends("shop")
 	a := c.advice(health.CodeRunningOut)
 	a.isNotice()
-	a.says("token "+c.tokenID("shop")+" of shop expires", "put that in its place")
-	next := filepath.Join(t.TempDir(), "token")
-	a.run("exonode token issue", "FILE", next)
-	c.handOver("shop", next)
-	a.run("exonode token revoke")
+	a.says("token "+c.tokenID("shop")+" of shop expires", "once that is approved")
+	old := c.tokenID("shop")
+	replace := a.command("exonode token replace", "FILE", c.tokenFile("shop"))
+	out, _ := a.shell(replace...).CombinedOutput() // its status is 4, since nothing has used the new token
+	if c.tokenID("shop") == old {
+		t.Fatalf("the file still has the old token: %s", out)
+	}
+	c.sends("shop")
+	c.setClocks(32 * day)
+	c.sends("shop")
+	c.contains(a.exonode(replace...), old+" no longer works")
 	a.resolved()
 
 	c.setClocks(41 * day)

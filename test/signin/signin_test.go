@@ -166,6 +166,7 @@ func TestSignIn(t *testing.T) {
 	w.provider, w.browse = p, p.browse
 	t.Run("people approve a job's deployment", w.approve)
 	t.Run("an operator gets no say", w.operator)
+	t.Run("a lock-out ends sessions", w.lockOut)
 	t.Run("claims only in userinfo", w.userInfo)
 	t.Run("jobs", w.jobs)
 	t.Run("a service stays signed in", w.service)
@@ -224,6 +225,17 @@ func (w *world) operator(t *testing.T) {
 	copied.fails("request approve "+request+" --key-file copy.key", "unknown or revoked")
 	olga.ok("token issue kim --out again.token", "wrote token") // which ends the membership
 	copied.fails("request approve "+request+" --key-file copy.key --token-file again.token", "no role that can decide")
+}
+
+// lockOut ends a person's sessions, and the membership that came with them. A new session gives no rights.
+func (w *world) lockOut(t *testing.T) {
+	lea := w.user(t, "lea")
+	lea.login("login", `signed in as lea \(team sre\)`)
+	lea.ok("request list", "")
+	w.founder(t, "jane").ok("principal lock-out lea --yes", `(?s)ended +sign-in session.*ended +membership of team sre.*lea is locked out.*sign-in provider`)
+	lea.fails("request list", "unknown or revoked")
+	lea.login("login", "signed in as lea")
+	lea.fails("request list", "suspended")
 }
 
 // userInfo uses a client whose ID tokens have neither an address nor groups.

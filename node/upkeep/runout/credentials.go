@@ -102,12 +102,25 @@ func (p *people) credentialItem(c *credential) Item {
 		item.Remedy = "The job still uses it. Keep `exonode login --id-token-file FILE --keep-running` running beside the job, or read that command's log."
 	case c.endsByCertificate():
 		item.Remedy = fmt.Sprintf("Renew the certificate with the same key. One with a new key needs %s. If it is no longer needed, run %s.", c.registerCommand(), revoke)
+	case !IsCertificate(c.Token) && !c.life.over(p.in.Now):
+		item.Remedy = c.replacement(longestLived(successors))
 	case len(successors) > 0:
 		item.Remedy = fmt.Sprintf("Put token %s, which is newer, in its place. If that is another program's, issue one more. Then, or if it is no longer needed, run %s.", longestLived(successors).ID, revoke)
 	default:
-		item.Remedy = fmt.Sprintf("To replace it, %s, and put that in its place. Then, or if it is no longer needed, run %s.", c.renewal(), revoke)
+		item.Remedy = fmt.Sprintf("To replace it, %s, and put that in its place once it is valid. Then, or if it is no longer needed, run %s.", c.renewal(), revoke)
 	}
 	return item
+}
+
+// replacement returns the remedy for a token that still works. newer is a possible successor, or nil.
+func (c *credential) replacement(newer *credential) string {
+	remedy := fmt.Sprintf("Run `exonode token replace %s --ttl %s --out FILE`, with the token's file. "+
+		"It writes a new token there once that is approved, and revokes this one once it is out of use. "+
+		"If it is no longer needed, run `exonode token revoke %[1]s`.", c.ID, c.life.length())
+	if newer == nil {
+		return remedy
+	}
+	return fmt.Sprintf("Put token %s, which is newer, in its place, unless that is another program's. %s", newer.ID, remedy)
 }
 
 // describe returns a sentence such as "token 3k5ma7qwzx of shop (till) expires at …".

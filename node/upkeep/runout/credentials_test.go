@@ -46,12 +46,12 @@ func TestTokenShowsInItsLastQuarter(t *testing.T) {
 		w.shows()
 		w.pass(time.Second)
 		item := w.shows("token shop")[0]
-		w.says(item, id, "expires at", "`exonode token issue shop --ttl ", "`exonode token revoke "+id+"`")
+		w.says(item, id, "expires at", "`exonode token replace "+id+" --ttl ", "approved", "`exonode token revoke "+id+"`")
 		if !item.Expires.Equal(beginning.Add(life)) {
 			t.Errorf("it expires at %v", item.Expires)
 		}
 		w.pass(lead)
-		w.says(w.shows("token shop")[0], "expired at")
+		w.says(w.shows("token shop")[0], "expired at", "`exonode token issue shop --ttl ", "once it is valid")
 		w.pass(7*day + time.Second)
 		w.shows()
 	}

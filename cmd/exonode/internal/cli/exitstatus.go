@@ -23,7 +23,8 @@ var ExitStatuses = []struct {
 	{ExitUsage, "The command line or the configuration is invalid."},
 	{ExitFatal, "A node's store failed, and the node stopped at once."},
 	{ExitPending, "The result needs attention. Either some nodes are missing or not done (backup,\n" +
-		"cluster, debug, redact), or there are warnings (check, status)."},
+		"cluster, debug, redact), there are warnings (check, status), or some access hasn't\n" +
+		"ended yet (principal lock-out, token replace)."},
 	{ExitIncomplete, "The result is inconclusive. An extract or an audit has nothing wrong, but may lack\n" +
 		"something, or a chaos run or test proved nothing."},
 	{ExitWaiting, "The change waits for approval, and nothing has failed. The output names the\n" +

@@ -18,7 +18,7 @@ import (
 
 func principalCommand(a *cli.App) *cobra.Command {
 	return cli.Parent("principal", "Manage principals",
-		principalsCommand(a), showPrincipalCommand(a), suspendCommand(a), restoreCommand(a))
+		principalsCommand(a), showPrincipalCommand(a), suspendCommand(a), restoreCommand(a), lockOutCommand(a))
 }
 
 // atFlag adds --at, which shows an earlier state.

@@ -83,6 +83,9 @@ func approveCommand(a *cli.App) *cobra.Command {
 asks you for one confirmation. It then signs each request. With -o json, the result for
 each of several requests is one line.
 
+A token's request may include requests for its principal's roles. The command shows and
+approves those too.
+
 If a request changes a retention period, releases a hold or records a loss, the command
 always prints what that deletes.
 
@@ -128,7 +131,6 @@ func keyFlag(cmd *cobra.Command, key *string) {
 // decide approves or rejects requests. It signs nothing unless the caller can see all of them.
 func decide(a *cli.App, cmd *cobra.Command, requests []string, keyFile string, yes bool, d client.Decision) (err error) {
 	var sequences []uint64
-	var numbers []string
 	for _, text := range requests {
 		seq, err := cli.ParseSequence(text)
 		if err != nil {
@@ -136,7 +138,6 @@ func decide(a *cli.App, cmd *cobra.Command, requests []string, keyFile string, y
 		}
 		if !slices.Contains(sequences, seq) {
 			sequences = append(sequences, seq)
-			numbers = append(numbers, fmt.Sprint(seq))
 		}
 	}
 	if keyFile != "" {
@@ -149,6 +150,9 @@ func decide(a *cli.App, cmd *cobra.Command, requests []string, keyFile string, y
 		for i := 0; i < len(views) && err == nil; i++ {
 			views[i], err = decidable(ctx, c, sequences[i], d)
 		}
+		if err == nil {
+			views, err = withIncluded(ctx, a, c, views, d)
+		}
 		return err
 	})
 	if err != nil {
@@ -156,6 +160,10 @@ func decide(a *cli.App, cmd *cobra.Command, requests []string, keyFile string, y
 			a.Note("none of the requests was decided")
 		}
 		return err
+	}
+	var numbers []string
+	for _, v := range views {
+		numbers = append(numbers, fmt.Sprint(v.Sequence))
 	}
 	question := "Reject %s %s? A rejected request can't be approved later."
 	noun := "request"
@@ -215,6 +223,8 @@ type decision struct {
 	Void bool `json:"void,omitempty"`
 	// Rejection says how long a rejected call is refused.
 	Rejection string `json:"rejection,omitempty"`
+	// Includes has the results for the requests that this one includes, unless the command line names them.
+	Includes []*decision `json:"includes,omitempty"`
 	cli.DeletionPreview
 }
 
@@ -244,6 +254,11 @@ func sign(a *cli.App, cmd *cobra.Command, v *requestView, d client.Decision, sev
 		if result.Rejection != "" {
 			rest = "; " + result.Rejection
 		}
+		if v.whole != nil && a.Output == "json" { // scripts expect one result per argument
+			v.whole.decided = append(v.whole.decided, &result)
+			return nil
+		}
+		result.Includes = v.decided
 		if several && a.Output == "json" {
 			return a.EmitLine(result)
 		}

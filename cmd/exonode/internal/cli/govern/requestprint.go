@@ -34,6 +34,7 @@ func (v *requestView) print(p *cli.Page) {
 	}
 	p.Field("workspace", workspace)
 	v.printEvent(p)
+	v.printIncluded(p)
 	v.printDeletion(p)
 
 	p.Printf("\n")

@@ -45,6 +45,8 @@ type requestView struct {
 	Amends *amendsView `json:"amends,omitempty"`
 	// Refers is what the event names only by a number or an ID; nil if there is nothing.
 	Refers *refersView `json:"refers_to,omitempty"`
+	// Includes are the pending requests for roles that are decided with this one.
+	Includes []*requestView `json:"includes,omitempty"`
 	// Erasure is the node's survey of the entries that a pending erasure covers. Unsurveyed explains why it is missing.
 	Erasure    *api.Erasure `json:"erasure,omitempty"`
 	Unsurveyed string       `json:"erasure_unseen,omitempty"`
@@ -57,6 +59,9 @@ type requestView struct {
 	unseen *api.Error
 	// deciders may give the missing approvals. It is only set if any of them will do.
 	deciders []string
+	// whole is the request that includes this one, if the command line names only that. decided has the results for its parts.
+	whole   *requestView
+	decided []*decision
 }
 
 // hide records why the event is missing.
@@ -192,7 +197,7 @@ func waitingRequest(ctx context.Context, c *client.Client, seq uint64) (*request
 		v.Refers = refers(ctx, c, seq, p.Kind, p.Payload)
 		v.addRetention(ctx, c)
 	}
-	return v, nil
+	return v, v.addIncluded(ctx, c)
 }
 
 // endedRequest returns a request that has ended, or nil if the caller may not see its event. Nobody signs it any more, so

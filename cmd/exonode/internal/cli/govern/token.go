@@ -23,12 +23,13 @@ func tokenCommand(a *cli.App) *cobra.Command {
 as a token whose ID starts with "cert". Some changes need approval: see
 docs/run/tokens.md.`,
 	}
-	cmd.AddCommand(issueCommand(a), registerCertificateCommand(a), tokensCommand(a), revokeTokenCommand(a))
+	cmd.AddCommand(issueCommand(a), registerCertificateCommand(a), tokensCommand(a), replaceTokenCommand(a), revokeTokenCommand(a))
 	return cmd
 }
 
 func issueCommand(a *cli.App) *cobra.Command {
 	var name, out string
+	var roles tokenRoles
 	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "issue PRINCIPAL",
@@ -36,34 +37,51 @@ func issueCommand(a *cli.App) *cobra.Command {
 		Long: `Create a token for a principal, and print it. You can't see the token again later, because
 the cluster stores only its hash.
 
+For a new service, add --role. If approval is needed, the token's request includes the one
+for the role, so an approver sees and decides both at once.
+
 A judge can replace a stolen token of someone in another branch, such as an operator. If a
 judge issues such a token, all of that person's earlier tokens stop working.
 
 If the command is interrupted, repeat it with the same --out: it continues with the same
 token.`,
-		Example: "  exonode token issue ci --name 'build farm' --ttl 30d --out ci.token",
-		Args:    cobra.ExactArgs(1),
+		Example: `  exonode token issue ci --name 'build farm' --ttl 30d --out ci.token
+  exonode token issue shop --role submitter --scope kind=order --out shop.token`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkTTL(cmd, ttl); err != nil {
 				return err
 			}
+			if err := roles.parse(cmd); err != nil {
+				return err
+			}
 			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) (err error) {
-				doubtPrincipal(ctx, &a.Printer, c, args[0])
-				i := issuing{app: a, client: c, want: client.NewToken{Principal: args[0], Name: name, TTL: ttl}, token: credential.NewToken()}
+				if len(roles.roles) == 0 {
+					doubtPrincipal(ctx, &a.Printer, c, args[0])
+				}
+				i := issuing{app: a, client: c, want: client.NewToken{Principal: args[0], Name: name, TTL: ttl}, token: credential.NewToken(), roles: &roles}
 				if out != "" {
 					err = i.toFile(ctx, out)
 				} else {
 					err = i.send(ctx)
 				}
+				if err == nil {
+					err = i.grant(ctx) // an interrupted run may have issued the token
+				}
 				if err != nil {
+					if waiting := roles.requests(); len(waiting) > 0 {
+						a.Note("request %d for the role is still pending: repeat the command, or withdraw it", waiting[0])
+					}
 					return err
 				}
+				i.tellRoles(ctx)
 				// Show it even if it waits: nobody can do so once it is approved.
-				return cli.WaitingIf(i.request != 0, showToken(&a.Printer, i.token, args[0], out, i.sequence, i.request))
+				return cli.WaitingIf(len(i.requests()) > 0, i.show(out))
 			})
 		},
 	}
 	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate"+cli.Permanent)
+	roles.addFlags(cmd)
 	cmd.Flags().StringVar(&out, "out", "", "new `file` for the token, readable only by you (default: standard output)")
 	cmd.Flags().DurationVar(&ttl, "ttl", 0, "how long the token or certificate is valid (default: until it is revoked)")
 	return cmd
@@ -126,9 +144,16 @@ func registerCertificateCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func showToken(pr *cli.Printer, t credential.Token, principal, out string, seq, request uint64) error {
+// show prints the result. out is the token's file, or "".
+func (i *issuing) show(out string) error {
+	pr := &i.app.Printer
+	t := i.token
+	principal := i.want.Principal
 	shown := map[string]any{"id": t.ID, "principal": principal}
-	for name, n := range map[string]uint64{"sequence": seq, "request": request} {
+	if i.roles.plan != nil {
+		shown["roles"] = i.roles.plan.Steps
+	}
+	for name, n := range map[string]uint64{"sequence": i.sequence, "request": i.request} {
 		if n > 0 {
 			shown[name] = n
 		}
@@ -210,13 +235,19 @@ func lastUse(t client.Token) string {
 
 func revokeTokenCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:     "revoke ID",
-		Short:   "Revoke one of your tokens or certificates (an operator or a judge can revoke anyone's)",
+		Use:   "revoke ID",
+		Short: "Revoke one of your tokens or certificates (an operator or a judge can revoke anyone's)",
+		Long: `Revoke a token or a certificate. If it was in use, the command says so afterwards, and
+doesn't wait. To replace a token without a gap, use "exonode token replace".`,
 		Example: "  exonode token revoke 3k5ma7qwzx",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return changePeople(a, cmd, "revoked token "+args[0], func(ctx context.Context, c *client.Client) (uint64, error) {
-				return c.RevokeToken(ctx, args[0])
+				seq, warning, err := c.RevokeTokenWithWarning(ctx, args[0])
+				if warning != "" {
+					a.Note("warning: %s", warning)
+				}
+				return seq, err
 			})
 		},
 	}

@@ -21,16 +21,25 @@ type issuing struct {
 	client *client.Client
 	want   client.NewToken // without ID and hash
 	token  credential.Token
+	roles  *tokenRoles
 	// sequence is the entry that issued the token. Otherwise, request may wait for approval.
 	sequence, request uint64
 }
 
-// send asks the cluster to accept the token.
+// rolesError is an error that came before the token was sent.
+type rolesError struct{ error }
+
+func (e *rolesError) Unwrap() error { return e.error }
+
+// send asks the cluster for the roles, and then to accept the token. So the token's request can include the others.
 func (i *issuing) send(ctx context.Context) (err error) {
+	if err := i.grant(ctx); err != nil {
+		return &rolesError{err}
+	}
 	t := i.want
 	t.ID = i.token.ID
 	t.Hash = i.token.Hash()
-	i.sequence, err = i.client.IssueToken(ctx, t)
+	i.sequence, err = i.client.IssueTokenWith(ctx, t, i.roles.requests())
 	if request, waits := escalated(err); waits {
 		i.request = request
 		i.app.Note("the token becomes valid once request %d is approved", request)
@@ -68,6 +77,11 @@ func (i *issuing) toFile(ctx context.Context, path string) error {
 	outfile.Reached("issued")
 	switch {
 	case err == nil:
+	case cli.Is[*rolesError](err): // the journal may have an earlier run's token
+		if resumed {
+			return err
+		}
+		return errors.Join(err, journal.Remove())
 	case errors.Is(ctx.Err(), context.Canceled):
 		i.app.Note("the token may have been issued: repeat the command to finish")
 		return err

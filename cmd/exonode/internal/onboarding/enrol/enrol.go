@@ -1,7 +1,7 @@
 // Package enrol gets a sender what it needs from a cluster: its kinds, the role submitter for them, and a token. These
 // are ordinary acts, and the policy decides who approves each. The package keeps no state: it compares what the sender
 // needs with what the cluster has or is deciding, so an interrupted or rejected run can be repeated. `exonode source add`
-// uses it.
+// uses it, and `exonode token issue` for the roles.
 package enrol
 
 import (
@@ -94,15 +94,20 @@ func Prepare(ctx context.Context, c *client.Client, s Sender) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	var has client.Principal
-	if i := slices.IndexFunc(all, func(p client.Principal) bool { return p.Name == s.Name }); i >= 0 {
-		has = all[i]
-	}
+	has := principalIn(all, s.Name)
 	if len(has.Keys)+len(has.Teams) > 0 || slices.ContainsFunc(has.Grants, func(g client.Grant) bool { return gates.Role(g.Role) != gates.Submitter }) {
 		return nil, fmt.Errorf("%s %w", s.Name, ErrTaken)
 	}
 	p.addGrants(c, &s, kinds, has.Grants, waiting)
 	return p, p.addToken(ctx, c, &s, all, has.Tokens, waiting)
+}
+
+// principalIn returns the principal with a name. It is empty if there is none.
+func principalIn(all []client.Principal, name string) client.Principal {
+	if i := slices.IndexFunc(all, func(p client.Principal) bool { return p.Name == name }); i >= 0 {
+		return all[i]
+	}
+	return client.Principal{}
 }
 
 func (p *Plan) add(what string, has bool, request uint64, ask func(context.Context) (uint64, error)) {
@@ -162,19 +167,23 @@ func (p *Plan) addGrants(c *client.Client, s *Sender, kinds []string, has []clie
 			continue
 		}
 		scopes = append(scopes, scope)
-		covered := slices.ContainsFunc(has, func(g client.Grant) bool {
-			granted, err := gates.ParseScope(g.Scope)
-			return err == nil && granted.Covers(scope) && g.Expires.IsZero()
-		})
-		p.add("role submitter for "+scope.String(), covered, waiting[act{catalog.KindAuthGrant, scope.String()}], func(ctx context.Context) (uint64, error) {
-			return c.Grant(ctx, s.Name, string(gates.Submitter), scope.String())
-		})
+		p.addGrant(c, "role submitter for "+scope.String(), s.Name, gates.Submitter, scope, has, waiting)
 	}
 	for _, g := range has {
 		if !slices.ContainsFunc(scopes, func(scope gates.Scope) bool { return scope.String() == g.Scope }) {
 			p.Notes = append(p.Notes, fmt.Sprintf("%s also has the role submitter for the scope %q", s.Name, g.Scope))
 		}
 	}
+}
+
+func (p *Plan) addGrant(c *client.Client, what, principal string, role gates.Role, scope gates.Scope, has []client.Grant, waiting map[act]uint64) {
+	covered := slices.ContainsFunc(has, func(g client.Grant) bool {
+		granted, err := gates.ParseScope(g.Scope)
+		return err == nil && gates.Role(g.Role) == role && granted.Covers(scope) && g.Expires.IsZero()
+	})
+	p.add(what, covered, waiting[act{catalog.KindAuthGrant, string(role) + " " + scope.String()}], func(ctx context.Context) (uint64, error) {
+		return c.Grant(ctx, principal, string(role), scope.String())
+	})
 }
 
 func (p *Plan) addToken(ctx context.Context, c *client.Client, s *Sender, all []client.Principal, has []client.Token, waiting map[act]uint64) error {
@@ -226,10 +235,10 @@ func wasValid(ctx context.Context, c *client.Client, all []client.Principal, id 
 	return false, nil
 }
 
-// act is the kind of a request, and what it is about: a kind's name, a grant's scope, or a token's ID.
+// act is the kind of a request, and what it is about: a kind's name, a grant's role and scope, or a token's ID.
 type act struct{ kind, about string }
 
-// pending returns the requests that register kinds, or give a principal the role submitter or a token.
+// pending returns the requests that register kinds, or give a principal a role or a token.
 func pending(ctx context.Context, c *client.Client, principal string) (map[act]uint64, error) {
 	requests, err := c.Requests(ctx)
 	if err != nil {
@@ -242,9 +251,9 @@ func pending(ctx context.Context, c *client.Client, principal string) (map[act]u
 		case r.Kind == catalog.KindCatalogRegister:
 			kind, _, _ := strings.Cut(r.Subject, " ") // a change of gate may follow
 			waiting[act{r.Kind, kind}] = r.Sequence
-		case r.Kind == catalog.KindAuthGrant && r.Subject == gates.RoleSubject(gates.Submitter, principal),
+		case r.Kind == catalog.KindAuthGrant && strings.HasSuffix(r.Subject, " "+principal),
 			r.Kind == catalog.KindAuthTokenIssue && r.Subject == gates.TokenSubject(principal):
-			about, err := scopeOrToken(ctx, c, r.Sequence)
+			about, err := grantOrToken(ctx, c, r.Sequence)
 			if err != nil && api.CodeOf(err) != api.NotFound { // otherwise, it has just been decided
 				return nil, fmt.Errorf("read request %d: %w", r.Sequence, err)
 			}
@@ -254,8 +263,8 @@ func pending(ctx context.Context, c *client.Client, principal string) (map[act]u
 	return waiting, nil
 }
 
-// scopeOrToken returns the scope of a requested grant, or the ID of a requested token.
-func scopeOrToken(ctx context.Context, c *client.Client, request uint64) (string, error) {
+// grantOrToken returns the role and scope of a requested grant, or the ID of a requested token.
+func grantOrToken(ctx context.Context, c *client.Client, request uint64) (string, error) {
 	e, err := c.Requested(ctx, request)
 	if err != nil {
 		return "", err
@@ -265,11 +274,15 @@ func scopeOrToken(ctx context.Context, c *client.Client, request uint64) (string
 		return "", err
 	}
 	var payload struct {
+		Role    string `json:"role"`
 		Scope   string `json:"scope"`
 		TokenID string `json:"token_id"`
 	}
 	err = json.Unmarshal(p.Payload, &payload)
-	return payload.Scope + payload.TokenID, err
+	if payload.TokenID != "" {
+		return payload.TokenID, err
+	}
+	return payload.Role + " " + payload.Scope, err
 }
 
 // Missing describes the steps that Run will ask for.
