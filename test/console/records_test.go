@@ -298,7 +298,7 @@ func (o *office) lockOutColleague() {
 	p.click("Lock out cho")
 	p.looks("records-lock-out")
 	p.click("Lock out")
-	p.sees("cho is locked out", "cho is suspended, and has no token.")
+	p.sees("cho is locked out", "role operator")
 	if out, err := o.command("cho", "principal", "show").CombinedOutput(); err == nil {
 		o.t.Errorf("the cluster still accepts the leaver's token: %s", out)
 	}

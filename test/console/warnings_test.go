@@ -41,7 +41,7 @@ func TestDepartureBlocksTeam(t *testing.T) {
 	p.show("people/ann")
 	p.click("Lock out ann")
 	p.click("Lock out")
-	p.sees("ann is locked out", "Your change took effect, but needs attention")
+	p.sees("ann is suspended and can't act", "the policy lists ann", "Your change took effect, but needs attention")
 	p.until(`document.querySelectorAll(".warnings li").length == 2`)
 	p.sees("Too few people can approve app.deploy", "Too few people can approve payment.send", "exonode policy amend FILE")
 	p.looks("warnings")

@@ -19,6 +19,23 @@ declare namespace v1 {
 		clientKeyId?: string;
 	}
 
+	interface LockOut {
+		items?: LockOutItem[];
+		lockedOut?: boolean;
+		summary: string;
+		notes?: string[];
+	}
+
+	interface LockOutItem {
+		what: string;
+		state: "ended" | "waiting" | "open";
+		sequence?: string;
+		request?: string;
+		why?: string;
+		/** The request that the item stands for, if the caller may reject it. */
+		rejectable?: string;
+	}
+
 	interface Request {
 		sequence: string;
 		title: string;
@@ -37,6 +54,8 @@ declare namespace v1 {
 		/** The pending request that would veto this one. */
 		veto?: string;
 		vetoBy?: string;
+		/** The pending requests for roles that are decided with this one. */
+		includes?: string[];
 		summary?: string;
 		awaitsCaller?: boolean;
 		facts?: Record<string, string>;
@@ -178,8 +197,11 @@ type Act = {
 	unavailable?: string;
 	fields?: () => HTMLElement[];
 	/** It passes a new token to reveal, which shows it unless the cluster refuses. */
-	run: (values: Record<string, string>, reveal: (token: string, file: string) => void) => Promise<{ sequence: string }>;
+	run: (values: Record<string, string>, reveal: (token: string, file: string) => void) => Promise<ActResult>;
 };
+
+/** title takes the place of the act's own text for the end, and report follows it. */
+type ActResult = { sequence?: string; warning?: string; title?: string; report?: HTMLElement };
 
 /** use has the tokens' last use, by ID. */
 type People = { all: v1.Principal[]; use: Map<string, v1.Token>; reload: () => Promise<void> };

@@ -17,9 +17,20 @@ export function decisionForm(sequence, signal) {
 	const form = reasonForm(sequence, [signIn, note, key.element]);
 	let draw = () => {};
 
-	/** @param {v1.Description} d @param {string} digest  That of the event on screen, or "" if there is none. */
-	function update(d, digest) {
+	/**
+	 * @param {v1.Description} d @param {string} digest  That of the event on screen, or "" if there is none.
+	 * @param {v1.Description[]} included  The requests that d includes. Their events are on screen, and match their digests.
+	 */
+	function update(d, digest, included) {
 		const r = d.request;
+		/** @param {"approve" | "reject"} word @param {string | undefined} shown @param {string} reason */
+		async function decideAll(word, shown, reason) {
+			const others = included.filter((o) => (word === "approve" ? o.request.awaitsCaller : o.mayReject));
+			for (const { request } of others) await decide(request, request.digest, word, reason);
+			await decide(r, shown, word, reason);
+			const done = word === "approve" ? "You approved the request" : "You rejected the request";
+			return others.length > 0 ? `${done}, and ${list(others.map((o) => `request ${o.request.sequence}`))} with it.` : `${done}.`;
+		}
 		const mine = isMe(r.actor);
 		const signs = !d.ending && Boolean(r.awaitsCaller || (d.mayReject && !mine));
 		const withdraw = (/** @type {string} */ reason) =>
@@ -33,13 +44,13 @@ export function decisionForm(sequence, signal) {
 								verb: "Approve",
 								main: true,
 								disabled: !digest || !key.ready(),
-								run: (reason) => decide(r, digest, "approve", reason),
+								run: (reason) => decideAll("approve", digest, reason),
 							},
 							signs && {
 								verb: "Reject",
 								needsReason: true,
 								disabled: !key.ready(),
-								run: (reason) => decide(r, digest || r.digest, "reject", reason),
+								run: (reason) => decideAll("reject", digest || r.digest, reason),
 							},
 							hasRole("judge") &&
 								r.kind !== "governance.veto" &&
@@ -66,7 +77,7 @@ export function decisionForm(sequence, signal) {
  * Signs a decision, if the node's text names this cluster, this decision, and the request and event on screen.
  * @param {v1.Request} request @param {string | undefined} digest @param {"approve" | "reject"} word @param {string} reason
  */
-async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
+export async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 	if (word === "approve" && document.querySelector(".pane .amendment > .state")) {
 		throw new ApiError("unseen", "The changes to the policy are not on screen, so nothing was signed", "wait for them, or reload the page");
 	}
@@ -106,7 +117,7 @@ async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 		keyId: key?.id,
 		signature: key && (await sign(key, message)),
 	});
-	if (word === "reject") return "You rejected the request.";
+	if (word === "reject") return done;
 	// The approval stands even if this call fails. The page then shows the ending with its next update.
 	const after = done.decided ? await rpc("GovernanceService/DescribeRequest", { sequence }).catch(() => undefined) : undefined;
 	if (after?.ending && !after.eventSequence) {
@@ -116,7 +127,7 @@ async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 			"if the change is still needed, its requester must ask again",
 		);
 	}
-	return "You approved the request.";
+	return done;
 }
 
 /** @param {string} sequence @param {string} reason */

@@ -49,6 +49,10 @@ export function rivalsOf({ sequence }) {
 	return all.some((r) => r.sequence === sequence) ? all.filter((r) => r.sequence !== sequence) : [];
 }
 
+/** Returns the pending requests, without those that the caller decides as a part of another. */
+export const listedRequests = () =>
+	docket.requests.filter((r) => !docket.requests.some((whole) => whole.awaitsCaller && whole.includes?.includes(r.sequence)));
+
 let started = 0;
 
 export async function refresh() {
@@ -61,7 +65,7 @@ export async function refresh() {
 	} catch (error) {
 		docket.error = error;
 	}
-	setCount("inbox", docket.requests.filter((r) => r.awaitsCaller).length + docket.reviews.filter(mayClose).length, "waiting for you");
+	setCount("inbox", listedRequests().filter((r) => r.awaitsCaller).length + docket.reviews.filter(mayClose).length, "waiting for you");
 	updates.dispatchEvent(new Event("change"));
 }
 

@@ -62,8 +62,8 @@ export function showRequest(pane, sequence, signal) {
 	signal.addEventListener("abort", () => watcher.disconnect());
 	form.element.prepend(more);
 
-	/** @param {v1.Description} d */
-	function draw(d) {
+	/** @param {v1.Description} d @param {v1.Description[]} included */
+	function draw(d, included) {
 		const { request: r, event, ending } = d;
 		const computed = event && !ending && digest(session.me?.chainId ?? "", d.epoch ?? "0", event);
 		const named = !d.call || (event && actOf(event).args_hash === `entry ${d.call.sequence}`);
@@ -76,6 +76,7 @@ export function showRequest(pane, sequence, signal) {
 			heading(exact(titleOf(r)), lead({ ...d, event: genuine ? event : undefined }), genuine && claim(event, r.actor)),
 			stuckNotice(r),
 			d.outcome && requestHistory(d, d.outcome),
+			includedSection(included),
 			genuine
 				? sections
 				: section(
@@ -92,7 +93,7 @@ export function showRequest(pane, sequence, signal) {
 			genuine && signedFields(d, event),
 			form.element,
 		);
-		form.update(d, (genuine && !d.call?.redacted && computed) || "");
+		form.update(d, (genuine && !d.call?.redacted && computed) || "", included);
 	}
 
 	patch(pane, loading());
@@ -100,14 +101,16 @@ export function showRequest(pane, sequence, signal) {
 	// Describing reads the event, which may be large, and which the policy may record. So it waits for a change.
 	return async () => {
 		const pending = docket.requests.find((r) => r.sequence === sequence);
-		const listed = JSON.stringify([pending, pending && rivalsOf(pending).map((r) => r.sequence)]);
+		const parts = docket.requests.filter((r) => pending?.includes?.includes(r.sequence));
+		const listed = JSON.stringify([pending, pending && rivalsOf(pending).map((r) => r.sequence), parts]);
 		if (!docket.loaded || (listed === described && !running)) return;
 		[described, running] = [listed, false];
 		try {
 			const d = await rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal);
+			const included = await describeIncluded(d.request, signal);
 			running = d.mayRetract || unsettled.includes(d.outcome?.state ?? "");
 			const now = JSON.stringify([listed, d.outcome, d.rejection, payloadsOf(d)]);
-			if (listed === described && now !== drawn) (drawn = now), draw(d);
+			if (listed === described && now !== drawn) (drawn = now), draw(d, included);
 		} catch (error) {
 			if (signal.aborted) return;
 			const missing = Object(error).code === "not_found";
@@ -124,6 +127,37 @@ export function showRequest(pane, sequence, signal) {
 			);
 		}
 	};
+}
+
+/**
+ * Returns the pending requests that a request includes. It leaves out any whose event doesn't match its digest.
+ * @param {v1.Request} request @param {AbortSignal} signal
+ */
+async function describeIncluded({ includes = [] }, signal) {
+	/** @type {v1.Description[]} */
+	const all = await Promise.all(includes.map((sequence) => rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal)));
+	return all.filter((d) => d.event && !d.ending && digest(session.me?.chainId ?? "", d.epoch ?? "0", d.event) === d.request.digest);
+}
+
+/**
+ * Shows the roles that are decided with a token. The element is always there, so that the later ones keep their places.
+ * @param {v1.Description[]} included
+ */
+function includedSection(included) {
+	return h(
+		"section",
+		{ "data-key": "included", hidden: included.length === 0 },
+		included.length > 0 && h("h3", null, "Decided with this request"),
+		included.map(({ request: r, details = [], event }) => [
+			detailList(details),
+			h(
+				"p",
+				null,
+				h("small", null, h("a", { href: `#inbox/${r.sequence}` }, `Request ${r.sequence}`), r.lacks && ` needs ${r.lacks}`, ". It records"),
+			),
+			payload(event?.data),
+		]),
+	);
 }
 
 /**
@@ -424,9 +458,12 @@ function standing({ request: r, held, findings = [], conditions = [], deciders =
 			" also changes the policy, and only one of the two can take effect.",
 		),
 	);
+	const whole = docket.requests.find((o) => o.includes?.includes(r.sequence));
 	return section(
 		"Who decides",
 		rivals,
+		whole &&
+			h("p", null, h("a", { href: `#inbox/${whole.sequence}` }, `Request ${whole.sequence}`), " includes this one. Decide both there."),
 		facts(
 			["Waits because", held && [exact(held), findings.map((f) => h("div", null, exact(f))), conditions.map(folded)]],
 			["Fields read", r.facts && read],

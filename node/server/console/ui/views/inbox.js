@@ -7,7 +7,7 @@ import { askForToken, session, tokenless } from "../session.js";
 import { stayBox } from "../signin.js";
 import { failure, loading, narrowed, state } from "../states.js";
 import { summaryOf, titleOf } from "../wording.js";
-import { docket, isMe, mayClose, refresh, updates } from "./inbox-docket.js";
+import { docket, isMe, listedRequests, mayClose, refresh, updates } from "./inbox-docket.js";
 import { showPermit, showReview } from "./inbox-followup.js";
 import { heading, panes, row } from "./inbox-parts.js";
 import { showRequest } from "./inbox-request.js";
@@ -145,7 +145,7 @@ function requestDue(r) {
  */
 function entries() {
 	return [
-		...docket.requests.map((r) => ({
+		...listedRequests().map((r) => ({
 			item: r.sequence,
 			title: titleOf(r),
 			summary: summaryOf(r),

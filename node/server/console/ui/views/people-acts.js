@@ -92,7 +92,7 @@ const random = (length) =>
 export const revokeToken = (principal, tokenId) => ({
 	verb: "Revoke",
 	title: `Revoke token ${tokenId}`,
-	effect: `Programs that use it are refused.${isMe(principal) ? " If you signed in with it, you are signed out." : ""} This can't be undone.`,
+	effect: `Programs that use it are refused.${isMe(principal) ? " If you signed in with it, you are signed out." : ""} This can't be undone. To replace it without a gap, run \`exonode token replace\`.`,
 	run: () => call("RevokeToken", { tokenId }),
 	done: "The token is revoked",
 });
@@ -126,24 +126,3 @@ export const restore = (principal, scope) => ({
 	run: () => call("Restore", { principal, scope }),
 	done: "The suspension is lifted",
 });
-
-/** @param {string} principal @returns {Act} */
-export const lockOut = (principal) => ({
-	verb: "Lock out",
-	button: "Lock out",
-	title: `Lock out ${principal}`,
-	effect: `This suspends ${principal} until a judge restores them, and revokes all their tokens for good. Their approvals of pending requests stop counting. What they did stays on record.`,
-	run: async () => {
-		// The list is read again, so that a second attempt continues where the first failed.
-		/** @type {{principals: v1.Principal[]}} */
-		const { principals } = await call("ListPrincipals", {});
-		const person = principals.find((p) => p.name === principal);
-		let last = suspendedForGood(person) ? { sequence: "" } : await call("Suspend", { principal });
-		for (const token of person?.tokens ?? []) last = await call("RevokeToken", { tokenId: token.id });
-		return last;
-	},
-	done: `${principal} is locked out`,
-});
-
-/** @param {v1.Principal | undefined} person */
-export const suspendedForGood = (person) => Boolean(person?.suspensions?.some((s) => !s.scope && !s.untilUnixNano));

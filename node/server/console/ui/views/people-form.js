@@ -2,7 +2,7 @@
 
 import { ApiError } from "../api.js";
 import { copyButton, download, h, patch, prose } from "../dom.js";
-import { entryLink } from "../format.js";
+import { entryLink, sentence } from "../format.js";
 import { permanentNote } from "../permanent.js";
 import { failure } from "../states.js";
 import { refresh } from "./inbox-docket.js";
@@ -39,12 +39,12 @@ export function actForm(act, reload, close) {
 		event.preventDefault();
 		const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()]));
 		let [token, file] = ["", ""];
-		/** @param {string} title @param {Child} text */
-		const finish = (title, text) => {
+		/** @param {string} title @param {Child} text @param {Child} [more] */
+		const finish = (title, text, more) => {
 			form.replaceChildren();
 			patch(
 				form,
-				h("div", { role: "status" }, h("h3", null, title), h("p", null, text)),
+				h("div", { role: "status" }, h("h3", null, title), text && h("p", null, text), more),
 				token && [
 					h("p", null, h("strong", null, "Save the token now. It is shown only once.")),
 					h("pre", { class: "code whole secret" }, token),
@@ -60,8 +60,9 @@ export function actForm(act, reload, close) {
 		};
 		controls.disabled = true;
 		try {
-			const { sequence } = await act.run(values, (...secret) => void ([token, file] = secret));
-			finish(act.done, sequence && ["Entry ", entryLink(sequence), " records it."]);
+			const { sequence, title, report, warning } = await act.run(values, (...secret) => void ([token, file] = secret));
+			const more = [report, warning && h("p", { class: "alarm" }, prose(sentence(warning)))];
+			finish(title ?? act.done, sequence && ["Entry ", entryLink(sequence), " records it."], more);
 		} catch (error) {
 			const { code = "", sequence = 0 } = error instanceof ApiError ? error : {};
 			if (code === "escalated")

@@ -2,7 +2,7 @@
 
 import { h, patch } from "../dom.js";
 import { date, entryLink, list, time } from "../format.js";
-import { hasRole } from "../session.js";
+import { hasFullRole, hasRole } from "../session.js";
 import { state } from "../states.js";
 import { tableHead } from "../table.js";
 import { titleOf } from "../wording.js";
@@ -11,6 +11,7 @@ import { keyLine } from "./inbox-key.js";
 import { heading, section } from "./inbox-parts.js";
 import { exact } from "./inbox-text.js";
 import { actForm } from "./people-form.js";
+import { lockOut, lockOutReport, previewLockOut } from "./people-lockout.js";
 import { tokenExpiry } from "./people-tokens.js";
 
 import * as acts from "./people-acts.js";
@@ -98,6 +99,40 @@ export function showPerson(pane, name, people, signal) {
 	/** @param {string} what @param {string[]} roles */
 	const needs = (what, ...roles) => `To ${what}, you need the role ${list(roles, "or")}.`;
 
+	/**
+	 * What is left of a suspended principal's access, and the data for which the node was last asked.
+	 * @type {v1.LockOut | undefined}
+	 */
+	let left;
+	let askedFor = "";
+
+	/** @param {v1.Principal | undefined} person */
+	async function followLockOut(person) {
+		const suspended = person?.suspensions?.some((s) => !s.scope);
+		const now =
+			suspended && !me && hasFullRole("operator", "judge") ? JSON.stringify([person, docket.requests.map((r) => r.sequence)]) : "";
+		if (now === askedFor) return;
+		askedFor = now;
+		left = undefined;
+		if (!now) return;
+		const answer = await previewLockOut(name, signal).catch(() => undefined); // the button then stays, and reports errors
+		if (now !== askedFor || signal.aborted) return;
+		left = answer;
+		draw();
+	}
+
+	function leaving() {
+		const reported = form?.after === "Leaving";
+		return part(
+			"Leaving",
+			left && !reported
+				? [h("p", null, `${left.summary}.`), lockOutReport(left)]
+				: h("p", { class: "aside" }, `If ${name} has left, end all their access in one step.`),
+			!left?.lockedOut &&
+				(hasFullRole("operator", "judge") ? button("Leaving", lockOut(name)) : needs("lock someone out", "judge", "operator")),
+		);
+	}
+
 	function draw() {
 		const found = people.all.find((p) => p.name === name);
 		const { grants, teams, tokens, keys, suspensions } = found ?? {};
@@ -106,7 +141,7 @@ export function showPerson(pane, name, people, signal) {
 		const pending = docket.requests.filter(
 			(r) => r.workspace === "system" && r.kind.startsWith("auth.") && about.has(r.subject?.split(" ")[1] ?? ""),
 		);
-		const lockedOut = acts.suspendedForGood(found) && !tokens;
+		followLockOut(found);
 		const allTeams = people.all.flatMap((p) => p.teams ?? []);
 		patch(
 			pane,
@@ -197,17 +232,7 @@ export function showPerson(pane, name, people, signal) {
 				),
 				judge ? found && !me && button("Suspensions", acts.suspend(name)) : needs("suspend or restore", "judge"),
 			),
-			found &&
-				!me &&
-				part(
-					"Leaving",
-					h(
-						"p",
-						{ class: "aside" },
-						lockedOut ? `${name} is suspended, and has no token.` : `If ${name} has left, end all their access in one step.`,
-					),
-					!lockedOut && (judge ? button("Leaving", acts.lockOut(name)) : needs("lock someone out", "judge")),
-				),
+			!me && Boolean(found || pending.length > 0 || form?.after === "Leaving") && leaving(),
 		);
 	}
 	return draw;
