@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
 )
 
@@ -13,6 +14,23 @@ import (
 type account struct {
 	name  string
 	token token
+	// replacing is set until the previous token is revoked.
+	replacing *replacement
+}
+
+// replacement is a run of `exonode token replace` whose new token is in place.
+type replacement struct {
+	old  token
+	args []string
+	// usedIn is the week in which the new token was first used, or 0.
+	usedIn int
+}
+
+// noteUse notes that an account has used its token.
+func (a *account) noteUse(week int) {
+	if a.replacing != nil && a.replacing.usedIn == 0 {
+		a.replacing.usedIn = week
+	}
 }
 
 type token struct {
@@ -41,11 +59,55 @@ func (s *story) newFile(name string) string {
 	return s.in(fmt.Sprintf("%s.%d", name, s.files))
 }
 
-// issue follows "Rotate a token" in the manual, except for the revocation of the old token.
-func (s *story) issue(by, to *account, life time.Duration) {
+// issue gives an account a token in a new file.
+func (s *story) issue(by, to *account, life time.Duration, flags ...string) {
 	file := s.newFile(to.name)
-	s.run(by, "token", "issue", to.name, "--ttl", inDays(life), "--out", file)
+	s.run(by, append([]string{"token", "issue", to.name, "--ttl", inDays(life), "--out", file}, flags...)...)
 	s.handOver(to, readToken(file))
+}
+
+// replace runs `exonode token replace`, and repeats it after the approval. The old token must still be valid then.
+func (s *story) replace(a *account, args []string) {
+	old := token{id: args[2], file: a.token.file}
+	if known, _ := s.cluster.view().Gates().Token(old.id); known.Expires != 0 {
+		old.expires = time.Unix(0, known.Expires)
+	}
+	args = fill(args, old.file)
+	by := s.managerOf(a.name)
+	if a.token.id == old.id { // otherwise, another remedy has given the account a newer one
+		s.run(by, args...)
+		if readToken(old.file).id != old.id {
+			failf("%s has got a token before its approval", a.name)
+		}
+	}
+	if r := s.try(by, args...); r.status != cli.ExitPending {
+		failf("the replacement doesn't wait for %s to switch: exit status %d: %v", a.name, r.status, r)
+	}
+	s.handOver(a, readToken(old.file))
+	if _, valid := s.cluster.view().Gates().Token(old.id); !valid || a.token.id == old.id {
+		failf("%s has token %s, and token %s is valid: %t", a.name, a.token.id, old.id, valid)
+	}
+	a.replacing = &replacement{old: old, args: args}
+	if s.services.named(a.name) == nil { // a person tries the new token at once
+		s.run(a, "principal", "show")
+		a.noteUse(s.weeks)
+	}
+}
+
+// finishReplacement repeats the command in the week after the new token's first use. It must then revoke the old token.
+func (s *story) finishReplacement(a *account) {
+	r := a.replacing
+	if r == nil || r.usedIn == 0 || r.usedIn == s.weeks {
+		return
+	}
+	a.replacing = nil
+	if !r.old.validAt(s.now()) {
+		return
+	}
+	s.run(s.managerOf(a.name), r.args...)
+	if _, valid := s.cluster.view().Gates().Token(r.old.id); valid {
+		failf("token %s of %s has outlived its replacement", r.old.id, a.name)
+	}
 }
 
 // handOver gives an approved token to its owner.

@@ -112,6 +112,8 @@ func (s *story) followCommand(it item, args []string) {
 		file := s.newFile(to.name)
 		s.run(s.managerOf(to.name), fill(args, file)...)
 		s.handOver(to, readToken(file))
+	case "token replace":
+		s.replace(s.accountOf(it.Principal), args)
 	case "token revoke":
 		s.run(s.managerOf(it.Principal), args...)
 	case "grant add":

@@ -44,5 +44,3 @@ func (r *robot) issue(to *account, life time.Duration) {
 	sure(r.decider.Decide(r.ctx, request, client.Decision{Approve: true, Key: r.key}))
 	r.handOver(to, token{id: t.ID, text: t.Text()})
 }
-
-func (r *robot) revoke(t token) { sure(r.issuer.RevokeToken(r.ctx, t.id)) }

@@ -28,7 +28,7 @@ type service struct {
 	firstWeek int
 	route     route
 	// diligent services renew their credentials in good time, and must never show in the status. The others depend on the
-	// operator. If tidy is set, a diligent service also revokes its old token.
+	// operator. If tidy is set, a diligent service also finishes the replacement, which revokes its old token.
 	diligent, tidy bool
 	// certified services use certificate in place of a token.
 	certified   bool
@@ -69,6 +69,7 @@ func (s *services) week() {
 			running = append(running, v)
 		}
 	}
+	s.finishReplacements()
 	s.renewDiligently(running)
 	s.cluster.settle()
 	var orders []order
@@ -79,6 +80,19 @@ func (s *services) week() {
 		if err != nil {
 			s.refused(orders[i], err)
 		}
+	}
+	for _, v := range running {
+		v.noteUse(s.weeks)
+	}
+}
+
+// finishReplacements has the old tokens of the services and the staff revoked, once their successors are in use.
+func (s *services) finishReplacements() {
+	for _, v := range s.all {
+		s.finishReplacement(&v.account)
+	}
+	for _, p := range s.staff.people {
+		s.finishReplacement(&p.account)
 	}
 }
 
@@ -94,6 +108,10 @@ func (s *services) enrol(v *service) {
 	grant := []string{"grant", "add", v.name, "submitter", "--scope", appsScope}
 	if v.temporary {
 		grant = append(grant, "--for", inDays(s.days(120, 200)))
+	}
+	if !v.temporary && !v.certified {
+		s.issue(by, &v.account, serviceTokenLife, "--role", "submitter", "--scope", appsScope)
+		return
 	}
 	s.run(by, grant...)
 	s.noteGrant(v)
@@ -123,8 +141,6 @@ func (s *services) renewCertificate(v *service) {
 }
 
 func (s *services) renewDiligently(running []*service) {
-	robot := s.newRobot()
-	defer robot.close()
 	for _, v := range running {
 		switch {
 		case !v.diligent:
@@ -133,10 +149,9 @@ func (s *services) renewDiligently(running []*service) {
 				s.renewCertificate(v)
 			}
 		case s.due(v.token.expires.Add(-serviceTokenLife), v.token.expires):
-			old := v.token
-			robot.issue(&v.account, serviceTokenLife)
-			if v.tidy {
-				robot.revoke(old)
+			s.replace(&v.account, []string{"token", "replace", v.token.id, "--ttl", inDays(serviceTokenLife), "--out", "FILE"})
+			if !v.tidy {
+				v.replacing = nil
 			}
 		}
 	}
