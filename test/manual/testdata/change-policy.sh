@@ -25,13 +25,12 @@ run 'approve 41'
 exonode grant list dan >"$OUT"
 says sre
 
-run 'token list'
-replace cp5ttfncl6 "$(found '^dan +\K\w+')"
-run 'token revoke'
+replace 'judge.key' 'judge.key --yes'
+fails 4 'lock-out dan --token-file judge.token'
+says "dan is suspended and can't act"
 exonode principal show --token-file dan.token >"$OUT" 2>&1 || true
 says 'unknown or revoked'
-run 'principal suspend'
-says 'suspended dan'
-run 'grant revoke'
+answer 'lock-out dan --token-file operator.token' y
+says 'dan is locked out'
 exonode grant list >"$OUT"
 ! grep dan "$OUT" || die 'dan is still in the team'

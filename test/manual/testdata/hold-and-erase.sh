@@ -58,6 +58,6 @@ exonode verify --file south.jsonl --trust trust.txt --expect-workspace south --e
 approves
 eventually left 4
 
-run 'principal suspend'
+run 'principal lock-out'
 if exonode list --token-file credentials/cho.token; then die "Cho can still read"; fi
 run 'exonode verify'

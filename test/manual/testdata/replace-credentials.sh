@@ -7,10 +7,10 @@ await reader '"before"'
 
 run 'token list'
 replace 3k5ma7qwzx "$(found '^ci +\K\w+')"
-fails 6 'token issue'
+fails 6 'token replace'
 approve
-run 'mv ci.token.new'
-run 'token revoke'
+# The test doesn't wait for five minutes.
+exonode token replace "$(cut -d_ -f2 old.token)" --out ci.token --idle 3s --wait
 refund after
 await reader '"after"'
 if exonode head --token-file old.token; then die "the old token works"; fi

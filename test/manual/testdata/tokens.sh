@@ -1,6 +1,12 @@
 demo
 approve() { exonode request approve "$(found 'request \K\d+' | head -1)" --token-file approver.token --key-file approver.key; }
-fails 6 'token issue'
+fails 6 'token issue shop'
+replace 'approve 31' "approve $(found 'request \K\d+')"
+run 'approve 31'
+exonode principal show --token-file shop.token >"$OUT"
+says submitter
+
+fails 6 'token issue dan'
 replace 'approve 35' "approve $(found 'request \K\d+')"
 run 'approve 35'
 run 'principal show'
