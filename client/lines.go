@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake/csvjson"
+	"github.com/exonode/exonode/api/intake/eventjson"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/text/textfile"
 )
@@ -167,3 +168,9 @@ func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e
 
 // Unwrap returns Err.
 func (e *LineError) Unwrap() error { return e.Err }
+
+// DecodeLine decodes one event from a JSON object: a CloudEvent, or a plain event as EventLines describes
+// it. It uses the defaults and Payloads of opt. The event shares line's memory. Errors are *api.Error.
+func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
+	return eventjson.Decode(line, eventjson.Options{Workspace: opt.Workspace, Source: opt.Source, Kind: opt.Kind, Payloads: opt.Payloads})
+}

@@ -32,7 +32,8 @@ func ModeOf(h http.Header) (Mode, error) {
 			Code:    api.Malformed,
 			Field:   "content-type",
 			Message: "the request is not a CloudEvent",
-			Hint:    "use content type " + ContentType + " or " + BatchContentType + ", or the headers ce-specversion, ce-type, ce-source and ce-id",
+			Hint: "use content type " + ContentType + " or " + BatchContentType + ", or the headers ce-specversion, ce-type, ce-source and ce-id; " +
+				"send a plain event as application/json, without ce- headers and without a mapping",
 		}
 	}
 	switch charset := strings.ToLower(params["charset"]); charset {
@@ -41,6 +42,16 @@ func ModeOf(h http.Header) (Mode, error) {
 		return 0, badType("charset " + charset + " is not supported: use utf-8")
 	}
 	return mode, nil
+}
+
+// HasAttributes reports whether a message has a header of the binary mode.
+func HasAttributes(h http.Header) bool {
+	for key := range h {
+		if strings.HasPrefix(key, headerPrefix) {
+			return true
+		}
+	}
+	return false
 }
 
 func badType(message string) *api.Error {

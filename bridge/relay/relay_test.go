@@ -82,11 +82,16 @@ func event(id string) chain.Event {
 // post sends an event over plain HTTP, and returns the status and the response.
 func post(t *testing.T, socket, path, body string) (int, string) {
 	t.Helper()
+	return postAs(t, socket, path, "application/cloudevents+json", body)
+}
+
+func postAs(t *testing.T, socket, path, contentType, body string) (int, string) {
+	t.Helper()
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(socket, "unix:"))
 	}}
 	defer transport.CloseIdleConnections()
-	res, err := (&http.Client{Transport: transport}).Post("http://agent"+path, "application/cloudevents+json", strings.NewReader(body))
+	res, err := (&http.Client{Transport: transport}).Post("http://agent"+path, contentType, strings.NewReader(body))
 	must(t, err)
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
@@ -143,6 +148,21 @@ func TestOutage(t *testing.T) {
 	}
 	if got := strings.Join(ids, " "); got != "c 2 d" {
 		t.Errorf("the new node has the events %q", got)
+	}
+}
+
+// TestPlainEvents also checks that a retry at a node finds the event that a relay has delivered.
+func TestPlainEvents(t *testing.T) {
+	dir := t.TempDir()
+	address := "unix:" + filepath.Join(dir, "node")
+	node(t, address)
+	socket, _ := start(t, dir, address, relay.Config{Wait: time.Minute})
+	const body = `{"kind":"agent.exit","id":"1","data":{"agent_id":"a","pid":1,"exit_code":0}}`
+	if status, text := postAs(t, socket, "/v1/events", "application/json", body); status != http.StatusCreated {
+		t.Errorf("at the relay: status %d: %s", status, text)
+	}
+	if status, text := postAs(t, address, "/v1/events", "application/json", body); status != http.StatusOK {
+		t.Errorf("at the node: status %d: %s", status, text)
 	}
 }
 

@@ -59,8 +59,8 @@ func ackStatus(a *nodeapi.Ack, async bool) int {
 	}
 }
 
-// postEvents accepts CloudEvents 1.0 in structured, batched and binary mode. The response to a single
-// event is its entry or its error. The response to a batch has a result for each event.
+// postEvents accepts plain events, and CloudEvents 1.0 in structured, batched and binary mode. The response to a
+// single event is its entry or its error. The response to a batch has a result for each event.
 func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	workspace, err := defaultWorkspace(r)
 	if err != nil {
@@ -70,10 +70,11 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if body, err = checkText(r.Header, body); err != nil {
-		return typeError(err)
+	decode := decodeCloudEvents
+	if isPlain(r.Header) {
+		decode = s.decodePlain
 	}
-	mode, results, err := cloudevents.FromHTTP(r.Header, body, workspace)
+	results, batched, err := decode(r.Header, body, workspace)
 	if err != nil {
 		return typeError(err)
 	}
@@ -85,11 +86,11 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	acks := ingest.AcksOf(outcomes)
 	async := prefers(r, "respond-async")
-	if mode == cloudevents.Batched && prefers(r, "return=minimal") {
+	if batched && prefers(r, "return=minimal") {
 		w.Header().Add("Preference-Applied", "return=minimal")
 		dropPermits(acks)
 	}
-	if mode == cloudevents.Batched || len(acks) != 1 { // a mapping can split an event
+	if batched || len(acks) != 1 { // a mapping can split an event
 		writeBatch(w, acks, async)
 		return nil
 	}
@@ -104,6 +105,16 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Location", "/v1/entries/"+strconv.FormatUint(ack.Sequence, 10))
 	writeJSON(w, ackStatus(ack, async), newAckJSON(ack))
 	return nil
+}
+
+// decodeCloudEvents returns the CloudEvents of a request, and whether they came as a batch.
+func decodeCloudEvents(h http.Header, body []byte, workspace string) (_ []cloudevents.Result, batched bool, _ error) {
+	body, err := checkText(h, body)
+	if err != nil {
+		return nil, false, err
+	}
+	mode, results, err := cloudevents.FromHTTP(h, body, workspace)
+	return results, mode == cloudevents.Batched, err
 }
 
 // optionsEvents answers senders that ask for consent before they deliver, such as Azure Event Grid

@@ -41,9 +41,12 @@ paths:
     post:
       operationId: submitEvents
       tags: [events]
-      summary: Submit a CloudEvent, or a batch of them
+      summary: Submit an event, or a batch of them
       description: |
         Requires the role submitter. Workspace, source and ID identify an event permanently, so a repeated request is safe.
+
+        The body has CloudEvents, or the plain events that `exonode submit` reads. Plain events may also be JSON lines,
+        with the type `application/x-ndjson`. An array or several lines are a batch.
 
         The route also accepts the binary mode of CloudEvents. The body is then the data, with its own content type,
         and the attributes are headers: `ce-specversion`, `ce-type`, `ce-source`, `ce-id` and so on.
@@ -80,6 +83,12 @@ paths:
             example:
               - {specversion: "1.0", type: order.placed, source: /shop, id: 4711-placed, subject: order/4711, data: {total: 120}}
               - {specversion: "1.0", type: order.paid, source: /shop, id: 4711-paid, subject: order/4711, data: {total: 120}}
+          application/json:
+            schema:
+              oneOf:
+                - {$ref: '#/components/schemas/PlainEvent'}
+                - {type: array, maxItems: 4096, items: {$ref: '#/components/schemas/PlainEvent'}}
+            example: {kind: order.placed, id: 4712-placed, subject: order/4712, data: {total: 59}}
       responses:
         "200":
           description: The event is a duplicate, or no event of the batch failed.
@@ -1903,6 +1912,29 @@ components:
           type: [string, "null"]
           pattern: '^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?$'
       additionalProperties: true
+    PlainEvent:
+      type: object
+      description: An event as `exonode submit` reads it. Except for `workspace`, null counts as absent.
+      required: [kind]
+      properties:
+        kind: {type: string, minLength: 1, description: "Words in lower case, joined by dots, such as `order.placed`."}
+        id: {$ref: '#/components/schemas/OptionalText', maxLength: 256, description: "Without it, the node makes one up, and a retry adds another entry."}
+        source: {$ref: '#/components/schemas/OptionalText', maxLength: 512, description: "The default is `exonode-http`."}
+        workspace: {$ref: '#/components/schemas/Workspace', description: "The default is the request's workspace, or `default`."}
+        subject: {$ref: '#/components/schemas/OptionalText', description: "What the event is about, such as `order/4711`."}
+        actor: {description: "Who did it: a text, or a whole number."}
+        time: {type: [string, "null"], description: "The event's own time, in RFC 3339."}
+        data: {description: "The payload, which is stored byte for byte. It must fit the kind's schema, if there is one."}
+        data_base64: {type: [string, "null"], description: "A binary payload, instead of `data`."}
+        content_type: {type: [string, "null"], description: The media type of the data. The default is `application/json`.}
+        data_schema: {type: [string, "null"], description: The URI of the data's schema.}
+        schema_version: {type: [integer, "null"], minimum: 0, description: The version of the kind's schema.}
+        effect: {description: "As in a CloudEvent, such as `risk=0.3,privacy=0.1`."}
+        causes: {type: [array, "null"], maxItems: 64, items: {type: integer, minimum: 0}, description: The sequences of earlier entries that led to this one.}
+        priority: {type: [integer, "null"], minimum: 0, maximum: 1, description: Events with 1 overtake queued events with 0.}
+        traceparent: {type: [string, "null"], description: The W3C trace context.}
+        extensions: {type: [object, "null"], description: "Further attributes: texts, 32-bit integers and booleans."}
+      additionalProperties: false
     Ack:
       type: object
       description: The entry of an event that is in the chain.

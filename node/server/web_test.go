@@ -84,7 +84,7 @@ func TestPostEvents(t *testing.T) {
 		{name: "reserved", contentType: structured, body: event("2", `,"workspace":"system"`), status: 403, code: "reserved_workspace", field: "workspace"},
 		{name: "payload too large", contentType: structured, body: event("2", `,"data": "`+strings.Repeat("x", 1<<20)+`"`), status: 413, code: "too_large", field: "payload"},
 		{name: "body too large", contentType: structured, body: event("2", `,"data": "`+strings.Repeat("x", 9<<20)+`"`), status: 413, code: "too_large"},
-		{name: "no event", contentType: "application/json", body: `{}`, status: 415, code: "malformed", field: "content-type"},
+		{name: "no event", contentType: "text/html", body: `{}`, status: 415, code: "malformed", field: "content-type"},
 		{name: "xml", contentType: "application/cloudevents+xml", body: `<a/>`, status: 415, code: "malformed", field: "content-type"},
 		{name: "compressed", contentType: structured, header: map[string]string{"Content-Encoding": "br"}, body: `{}`, status: 415, code: "malformed", field: "content-encoding"},
 		{name: "binary", contentType: "text/plain", header: map[string]string{"ce-specversion": "1.0", "ce-type": "agent.spawn", "ce-source": "/a", "ce-id": "b%201"}, body: "hello", status: 201, sequence: 4},

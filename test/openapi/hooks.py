@@ -30,6 +30,7 @@ REFUSALS = [
     ("POST /v1/erasure.*", "cannot unmarshal number"),  # such as 5.0
     ("GET /v1/(calls|sessions)", "the page token is malformed"),
     ("POST /v1/events", '"field":"(effect|causes)"'),
+    ("POST /v1/events", '"field":"(kind|actor|time|data|data_base64|content_type|data_schema|traceparent|extensions[^"]*)"'),  # plain events
     ("POST /v1/policy/try", '"field":"policy"'),
     ("POST /v1/policy/retain", '"field":"(what|for|policy)"'),
     ("POST /v1/deletion-preview", 'name exactly one change|cannot unmarshal number|"field":"(policy|loss|request)"'),

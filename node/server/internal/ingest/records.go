@@ -53,6 +53,9 @@ func (s *Recorder) source(h http.Header) (*intake.Source, error) {
 	return from, nil
 }
 
+// NamesMapping reports whether a request asks for a mapping.
+func NamesMapping(h http.Header) bool { return h.Get(mappingHeader) != "" }
+
 // outcome is what became of a record.
 type outcome struct {
 	nodeapi.Ack

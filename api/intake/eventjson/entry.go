@@ -1,4 +1,4 @@
-package client
+package eventjson
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ func isEntry(members []member) bool {
 // entryEvent returns the event that an entry recorded. It leaves out what the cluster added, such as the
 // principal and the verdict.
 func entryEvent(members []member) (chain.Event, error) {
-	const asPayload = "to record each entry as it is, use --raw with --kind"
+	const asPayload = "to record each entry as it is, use `exonode submit --raw` with --kind"
 	refuse := func(field, message, hint string) (chain.Event, error) {
 		return chain.Event{}, &api.Error{Code: api.BadField, Field: field, Message: message, Hint: hint}
 	}

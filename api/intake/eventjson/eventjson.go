@@ -1,4 +1,6 @@
-package client
+// Package eventjson decodes one event from a JSON object: a plain event, a CloudEvent, or an entry as commands print it.
+// It does no I/O and checks no policy. `exonode submit`, the Go client and POST /v1/events all call it.
+package eventjson
 
 import (
 	"bytes"
@@ -20,9 +22,15 @@ import (
 	"github.com/exonode/exonode/internal/text/textfile"
 )
 
-// DecodeLine decodes one event from a JSON object: a CloudEvent, or a plain event as EventLines describes
-// it. It uses the defaults and Payloads of opt. The event shares line's memory. Errors are *api.Error.
-func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
+// Options has the values for the fields that an object leaves out.
+type Options struct {
+	Workspace, Source, Kind string
+	// Payloads makes the whole value the payload of an event.
+	Payloads bool
+}
+
+// Decode decodes one event. The event shares line's memory. Errors are *api.Error.
+func Decode(line []byte, opt Options) (chain.Event, error) {
 	if !utf8.Valid(line) {
 		return chain.Event{}, api.AsError(csvjson.NotUTF8())
 	}
@@ -51,10 +59,12 @@ func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 	ev.Source = cmp.Or(ev.Source, opt.Source)
 	ev.Kind = cmp.Or(ev.Kind, opt.Kind)
 	if ev.Kind == "" {
-		return chain.Event{}, &api.Error{Code: api.BadField, Field: "kind", Message: "kind is missing", Hint: `add "kind" to the event, or use --kind; a CloudEvent also needs "specversion"`}
+		return chain.Event{}, &api.Error{Code: api.BadField, Field: "kind", Message: "kind is missing", Hint: noKindHint}
 	}
 	return ev, nil
 }
+
+const noKindHint = `add "kind" to the event, or use ` + "`exonode submit --kind`" + `; a CloudEvent also needs "specversion"`
 
 // member is one member of a JSON object, with its value's own bytes.
 type member struct {
@@ -185,7 +195,7 @@ var usual = map[string]string{
 func unknownMember(m member) error {
 	e := &api.Error{
 		Code: api.BadField, Field: m.name, Message: fmt.Sprintf("unknown member %q", m.name),
-		Hint: `put the payload into "data", and other attributes into "extensions"; if each object is a payload, use --data-lines`,
+		Hint: `put the payload into "data", and other attributes into "extensions"; if each object is a payload, use ` + "`exonode submit --data-lines`",
 	}
 	if name := usual[strings.NewReplacer("_", "", "-", "", "@", "").Replace(strings.ToLower(m.name))]; name != "" {
 		e.Message += fmt.Sprintf(": a plain event has %q instead", name)
