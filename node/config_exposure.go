@@ -18,6 +18,6 @@ func (c *Config) checkExposure() error {
 	if !c.Exposed() || c.API.Open || c.API.Insecure {
 		return nil
 	}
-	return fmt.Errorf("%w: this cluster has no principals, and the API would listen on %s, where anyone could do everything: create a new cluster with `exonode init --principals`, listen on 127.0.0.1, or pass --api-open to accept the risk",
+	return fmt.Errorf("%w: this cluster has no principals, and the API would listen on %s, where anyone could do everything: create a new cluster with `exonode init --people ann,bob,cho`, listen on 127.0.0.1, or pass --api-open to accept the risk",
 		ErrConfig, c.API.Listen)
 }

@@ -9,7 +9,7 @@ cat <<'END'
 # Three nodes. Get a certificate for the names exonode and localhost, and its authority's certificate, ca.crt.
 # Push the release's image to your registry, set both `image` fields below, and run:
 #
-#   exonode init --principals
+#   exonode init --people ann,bob,cho --kinds 'order.*'
 #   kubectl create secret generic exonode-cluster --from-file=cluster.json
 #   kubectl create secret generic exonode-tls --from-file=tls.crt --from-file=tls.key --from-file=ca.crt
 #   kubectl apply -f kubernetes.yaml

@@ -70,7 +70,7 @@ func amendError(err error) error {
 		e.Hint = "ask a legislator to amend the policy"
 	case errors.Is(err, gates.ErrOpen):
 		e.Field = "policy"
-		e.Hint = "remove `signed`, `protect` and `teams`: they need a cluster that was created with `exonode init --principals`"
+		e.Hint = "remove `signed`, `protect` and `teams`: they need a cluster that was created with `exonode init --people ann,bob,cho`"
 	case errors.Is(err, gates.ErrKeyless):
 		e.Field = "policy"
 		e.Hint = pipeline.KeylessHint

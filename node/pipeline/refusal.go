@@ -38,7 +38,7 @@ var refusals = []struct {
 	{gates.ErrPolicyMoved, api.Precondition, "read the request again, and decide it under the policy in force", ""},
 	{gates.ErrTooMany, api.Precondition, "ask approvers to decide the pending requests, or withdraw some: `exonode request list`", ""},
 	{gates.ErrVeto, api.Precondition, "run `exonode request list` to see the pending requests", ""},
-	{gates.ErrOpen, api.Precondition, "create a cluster with principals: `exonode init --principals`", ""},
+	{gates.ErrOpen, api.Precondition, "create a cluster with principals: `exonode init --people ann,bob,cho`", ""},
 	{gates.ErrNotAllowed, api.Unauthorized, "ask a principal whose grants cover it: `exonode principal list`", ""},
 	{gates.ErrSeparation, api.Precondition, "grant the role to another principal", ""},
 	{gates.ErrLastHolder, api.Precondition, "first give another principal the role, a token and a key, or replace the token or key before you revoke it (docs/govern/APPROVALS.md, Last holders). " +

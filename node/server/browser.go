@@ -25,7 +25,7 @@ func (s *Server) foreignPages(next http.Handler) http.Handler {
 		}
 		Refuse(w, r, &api.Error{
 			Code: api.Unauthorized, Message: "refused a request from a web browser: " + why,
-			Hint: "this node serves callers without a token, so a web page could act as its visitor. Use a program such as curl, or open the node at localhost, at its IP address, or through a proxy with https. A cluster with principals (`exonode init --principals`) accepts requests with a token from anywhere",
+			Hint: "this node serves callers without a token, so a web page could act as its visitor. Use a program such as curl, or open the node at localhost, at its IP address, or through a proxy with https. A cluster with principals (`exonode init --people ann,bob,cho`) accepts requests with a token from anywhere",
 		})
 	})
 }

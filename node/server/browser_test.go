@@ -68,7 +68,7 @@ func TestForeignPages(t *testing.T) {
 				s.Handler().ServeHTTP(w, r)
 				if got := w.Code == http.StatusForbidden; got != test.refused {
 					t.Errorf("%s: status %d: %s", route, w.Code, w.Body.String())
-				} else if got && !strings.Contains(w.Body.String(), "--principals") {
+				} else if got && !strings.Contains(w.Body.String(), "--people") {
 					t.Errorf("%s: the answer does not say what to do: %s", route, w.Body.String())
 				}
 			}

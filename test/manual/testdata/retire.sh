@@ -6,7 +6,7 @@ refund last
 
 # The new cluster is on host4.
 mkdir new
-(cd new && exonode init --people ann,bob,cho --protect none)
+(cd new && exonode init --people ann,bob,cho)
 cp new/cluster.json /etc/netns/host4/exonode
 echo 'bootstrap-expect: 1' >>/etc/netns/host4/exonode/config.yaml
 at host4 systemctl start exonode

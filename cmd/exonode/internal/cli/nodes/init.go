@@ -30,7 +30,7 @@ import (
 // initFlags are the flags of init.
 type initFlags struct {
 	name, environment, policy, out, dir string
-	people, protect                     string
+	people, services, kinds, protect    []string
 	principals, memberFiles             bool
 	erasableNames, namesChosen          bool
 	named, hosts                        []string
@@ -46,72 +46,82 @@ func initCommand(a *cli.App) *cobra.Command {
 		Long: `Create the cluster file, which contains the cluster's secret and its first policy. A node
 needs only this file to join. Anyone who has it can join the cluster, so keep it secret.
 
-The easiest way is to run "exonode init" on a terminal, without flags. It asks who the
-people are and what needs approval. It then writes policy.yaml, and a token and a key for
-each person. If no event needs approval, answer "none": erasures, releases of legal holds,
-new tokens and roles, and changes to the policy still wait for a second person.
-
-A cluster that is created without principals stays open for ever: anyone who reaches its
-API may do everything. Its nodes therefore accept calls only from their own machine,
-unless you start them with --api-open.
+Name the people who run the cluster with --people, and your application's kinds of events
+with --kinds. On a terminal, "exonode init" without flags asks for them. It writes
+policy.yaml, and a token and a key for each person and service. It then prints the commands
+that lead to your first event.
 
 Name three people or more. Two can run a cluster, but if one of them leaves, the other
-needs "exonode cluster recover" to lock them out.
+needs "exonode cluster recover" to lock them out. Each gets every role except emergency.
+For a person with fewer roles, write them after the name, as in eve=auditor+reader.
 
-In a script, give the answers with --people and --protect. The other questions then get
-their defaults. The flags --policy, --environment, --principal and --principals also skip
-the questions.
+Applications use the token of the service ci, which may submit and read events. --services
+gives them other names, and takes roles in the same way.
+
+No event needs approval, unless --protect names it. Erasures, releases of legal holds, new
+kinds, tokens and roles, and changes to the policy always wait for a second person.
 
 An erasure or expiry removes an event's actor and subject with its payload. To keep those for
 ever, pass --erasable-names=false, or write erasable_names: false in the policy file.
 
-A principal is a person or service that may call the cluster. init writes each principal's
-token and signing key to the directory --credentials.
-
-If the policy has "protect" or "teams", init creates a principal for each person that it
-names. These members may submit and read events. If "protect" keeps customers apart, as an
-item for "acme/*" does, they may submit and read at most the events that their teams approve.
-
-If nobody has one of the roles, init creates a further principal with that role. The role
-emergency is the exception.
+With --policy, your file says which kinds there are, and what needs approval. If it has
+"protect" or "teams", each member of a team gets a token and a key too. These members may
+submit and read events. If "protect" keeps customers apart, as an item for "acme/*" does,
+they may submit and read at most the events that their teams approve. If nobody has one of
+the roles, init creates a further principal with that role, except for the role emergency.
 
 Members who can sign in with "exonode login" get no files. If an item of "sign_in" names a
-principal, such as ci, that principal gets no files either. It may submit events.`,
+principal, such as ci, that principal gets no files either. It may submit events.
+
+A cluster that is created without people stays open for ever: anyone who reaches its API
+may do everything. Its nodes therefore accept calls only from their own machine, unless you
+start them with --api-open.`,
 		Example: `  exonode init
-  exonode init --people ann,bob,cho --protect none
-  exonode init --policy policy.yaml
-  exonode init --principal alice=operator,approver --principal ci=submitter --environment development`,
+  exonode init --people ann,bob,cho --kinds 'order.*'
+  exonode init --people ann,bob,cho,eve=auditor --services shop,billing --protect 'refund.issue if amount > 1000'
+  exonode init --people ann,bob,cho --policy policy.yaml
+  exonode init --environment development`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if f.authority, err = a.NewAuthority(f.name, f.hosts); err != nil {
 				return err
 			}
-			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, cmd.Flags().Changed)
-			f.namesChosen = cmd.Flags().Changed("erasable-names")
-			if cmd.Flags().Changed("people") || cmd.Flags().Changed("protect") {
-				if decided || f.people == "" || f.protect == "" {
-					return cli.Usagef("use --people and --protect together, as in `exonode init --people ann,bob,cho --protect none`, " +
-						"and without --policy, --environment, --principal or --principals")
-				}
-				return initByAnswers(&a.Printer, &f)
+			given := cmd.Flags().Changed
+			f.namesChosen = given("erasable-names")
+			if err := f.checkCombination(given); err != nil {
+				return err
 			}
-			if !decided && isInteractive(a) {
-				return initByInterview(cmd.Context(), a, &f)
+			plan, people, err := f.answers()
+			if err != nil {
+				return err
 			}
-			return initByFlags(a, &f)
+			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, given)
+			switch {
+			case people != nil && f.writesPolicy():
+				return initByAnswers(&a.Printer, &f, plan, people)
+			case people != nil:
+				return initByFlags(a, &f, plan.Kinds, slices.Concat(people, plan.Services))
+			case !decided && isInteractive(a):
+				return initByInterview(cmd.Context(), a, &f, plan)
+			}
+			return initByFlags(a, &f, plan.Kinds, nil)
 		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.name, "name", "exonode", "`name` of the cluster")
 	flags.StringVar(&f.environment, "environment", string(gates.Production), "built-in policy: production, staging or development")
 	flags.StringVar(&f.policy, "policy", "", "policy `file` (YAML) instead of a built-in policy")
-	flags.StringVar(&f.people, "people", "", "`names` of the people who run the cluster, such as ann,bob,cho; needs --protect")
-	flags.StringVar(&f.protect, "protect", "", "`kinds` of events that need approval, separated by commas, or none; needs --people")
+	flags.StringArrayVar(&f.people, "people", nil, "`names` of the people who run the cluster, such as ann,bob,cho")
+	flags.StringArrayVar(&f.services, "services", nil, "`names` of the applications that submit events, separated by commas, or none (default: ci)")
+	flags.StringArrayVar(&f.kinds, "kinds", nil, "your application's `kinds` of events, separated by commas, such as 'order.*,invoice.sent'")
+	flags.StringArrayVar(&f.protect, "protect", nil, "`kinds` of events that need approval, separated by commas (default: none)")
 	flags.BoolVar(&f.erasableNames, "erasable-names", true, "erase the actor and the subject of an event with its payload")
 	flags.StringSliceVar(&f.hosts, "hosts", nil, "`names` or public addresses by which clients reach the nodes, for their certificates; separated by commas")
 	flags.StringVar(&f.out, "out", "cluster.json", "output `file`")
-	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role, each with two secret files; for scripts and tests")
+	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role")
 	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
+	_ = flags.MarkHidden("principals") // for the chaos lab, and for scripts that follow the manual of 0.5.0
+	_ = flags.MarkHidden("principal")
 	flags.StringVar(&f.dir, "credentials", "credentials", "new `directory` for tokens and signing keys")
 	flags.BoolVar(&f.memberFiles, "member-files", false, "create tokens and keys even for members who can sign in")
 	cli.MarkSettings(flags)
@@ -123,7 +133,8 @@ func isInteractive(a *cli.App) bool {
 	return a.Output == "text" && cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
 }
 
-func initByFlags(a *cli.App, f *initFlags) error {
+// initByFlags creates a cluster with a built-in policy or the user's own. people includes the services.
+func initByFlags(a *cli.App, f *initFlags, kinds []string, people []founders.Founder) error {
 	named, err := founders.Parse("--principal", f.named)
 	if err != nil {
 		return cli.Usagef("%w", err)
@@ -140,6 +151,14 @@ func initByFlags(a *cli.App, f *initFlags) error {
 		policy.ErasableNames = f.erasableNames
 	case f.namesChosen && erasable != f.erasableNames:
 		return cli.Usagef("--erasable-names is %t, but %s has erasable_names: %t: omit one of them", f.erasableNames, f.policy, erasable)
+	}
+	for _, kind := range kinds { // only a built-in policy gets any, and it has none of its own
+		policy.Kinds = append(policy.Kinds, gates.DeclaredKind{Name: kind})
+	}
+	if people != nil {
+		if named, err = fitPeople(&a.Printer, f.policy, policy, document, people); err != nil {
+			return err
+		}
 	}
 	principals := founders.For(policy, f.principals, named)
 	if f.memberFiles {
@@ -169,48 +188,46 @@ func initByFlags(a *cli.App, f *initFlags) error {
 		return err
 	}
 	if f.principals && a.Output == "text" {
-		a.Note("\nnote: --principals writes two secret files for every role. For fewer files, run `exonode init` on a terminal,\n" +
-			"without flags, in an empty directory. It asks who your people are, and writes files only for them.")
+		a.Note("\nnote: --principals writes two secret files for every role. For fewer files, name your people instead, as in --people ann,bob,cho.")
 	}
 	return nil
 }
 
-// initByInterview asks for the people and the policy. It writes nothing before the last answer.
-func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
+// initByInterview asks for what a plan lacks. It writes nothing before the last answer.
+func initByInterview(ctx context.Context, a *cli.App, f *initFlags, plan *founders.TeamPlan) error {
 	g, err := beginInit(f)
 	if err != nil {
 		return err
 	}
 	g.Close()
 	v := interview{bufio.NewReader(a.Stdin), a.Stdout}
-	people, err := v.askPeople(ctx)
-	if err != nil {
+	if err := v.askPeople(ctx, plan); err != nil {
 		return err
 	}
-	if people == nil {
-		return initByFlags(a, f)
+	if plan.People == nil {
+		return initByFlags(a, f, plan.Kinds, nil)
 	}
 	if err := f.placeTeamFiles(); err != nil {
 		return err
 	}
-	plan, err := v.askRules(ctx, people)
-	if err != nil {
+	if f.kinds == nil {
+		if err := v.askKinds(ctx, plan); err != nil {
+			return err
+		}
+	}
+	if err := v.askRules(ctx, plan); err != nil {
 		return err
 	}
 	return createTeam(&a.Printer, f, plan)
 }
 
 // initByAnswers is initByInterview with the answers in flags.
-func initByAnswers(pr *cli.Printer, f *initFlags) error {
-	people, err := readPeople(f.people)
-	if err != nil {
+func initByAnswers(pr *cli.Printer, f *initFlags, plan *founders.TeamPlan, people []founders.Founder) error {
+	if err := setPeople(plan, people); err != nil {
 		return cli.Usagef("--people: %w", err)
 	}
-	if people == nil {
-		return cli.Usagef("an open cluster has no people and protects nothing: create it with `exonode init --environment production`")
-	}
-	plan := &founders.TeamPlan{People: people, SharedToken: true}
-	doubts, err := readProtect(plan, f.protect)
+	plan.SharedToken = true
+	doubts, err := readProtect(plan, cmp.Or(joined(f.protect), "none"))
 	if err != nil {
 		return cli.Usagef("--protect: %w", err)
 	}
@@ -232,7 +249,7 @@ func (f *initFlags) placeTeamFiles() error {
 	g.Close()
 	f.policy = filepath.Join(filepath.Dir(f.out), "policy.yaml")
 	if exists(f.policy) {
-		return cli.Failf(cli.CodeFile, "move it away, or use it: "+cli.Quoted([]string{"exonode", "init", "--policy", f.policy}), "%s exists already", f.policy)
+		return cli.Failf(cli.CodeFile, "move it away, or use it: "+cli.Quoted([]string{"exonode", "init", "--policy", f.policy, "--people", cmp.Or(joined(f.people), "NAMES")}), "%s exists already", f.policy)
 	}
 	if exists(f.dir) {
 		return cli.ErrCredentialsExist(f.dir)
@@ -255,9 +272,6 @@ func createTeam(pr *cli.Printer, f *initFlags, plan *founders.TeamPlan) error {
 	if err := createCluster(pr, f, &policy, founders.For(&policy, false, plan.Founders()), document); err != nil {
 		return err
 	}
-	pr.Note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
-	pr.Note("A second person must approve erasures, releases of legal holds, recorded losses, new tokens and roles,\n" +
-		"and changes to the policy, such as retention periods. One person can place a legal hold.")
 	if len(plan.People) == 2 {
 		pr.Note("\nwarning: %s\nTo start with three people, delete these new files, and run `exonode init` again.", limitOfTwo)
 	}
@@ -323,6 +337,11 @@ func createCluster(pr *cli.Printer, f *initFlags, policy *gates.Policy, principa
 		return err
 	}
 	pr.WarnOfGit(f.out)
+	if document != nil {
+		pr.Note("The policy is in %s. Its first lines say how to change it.", f.policy)
+		pr.Note("A second person must approve erasures, releases of legal holds, recorded losses, new tokens and roles,\n" +
+			"and changes to the policy, such as retention periods. One person can place a legal hold.\n")
+	}
 	if founders.IsTrial(policy) {
 		pr.Note("warning: %s is a trial's policy, which one legislator can change at once. For production, remove its override for governance.amend", f.policy)
 	}
@@ -337,7 +356,7 @@ func createCluster(pr *cli.Printer, f *initFlags, policy *gates.Policy, principa
 	if result.Open {
 		result.Credentials = ""
 		if c.Genesis.Environment == string(gates.Production) {
-			pr.Note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, answer the questions of `exonode init` on a terminal, or create it with --principals")
+			pr.Note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, name its people, as in `exonode init --people ann,bob,cho`")
 		}
 	}
 	return pr.Show(result, func(p *cli.Page) {
@@ -346,16 +365,8 @@ func createCluster(pr *cli.Printer, f *initFlags, policy *gates.Policy, principa
   chain    %s
   genesis  %s
   policy   %s
-
-Copy this file to every node, keep it secret, and start each node with
-  exonode serve --cluster %s --data-dir DIR --bootstrap-expect 3 --seeds HOST:PORT,…
-`, f.out, result.Chain, result.Genesis, result.Environment, f.out)
-		if founders.NeedsPeople(policy) || document != nil {
-			p.Printf("or start a single node with\n  exonode serve --cluster %s --data-dir DIR --bootstrap-expect 1\n", f.out)
-			p.Printf("\nA node serves only clients on its own host, until you expose its API: see docs/run/deploy.md.\n")
-			printNextSteps(p, policy, f.dir, principals)
-			p.Printf("\nApprovals protect you only if different people have these files: anyone with two principals'\nfiles can act as both.\n")
-		}
+`, f.out, result.Chain, result.Genesis, result.Environment)
+		printFirstEvent(p, policy, f.out, f.dir, principals)
 	})
 }
 
@@ -386,8 +397,8 @@ that token is lost: exonode grant add NAME operator
 `, operators[0])
 	}
 	p.Printf(`
-Give each principal its two files, and keep no copy. Commands read the token from
---token-file FILE.
+Once the cluster runs, give each principal its two files, and keep no copy: anyone with two
+people's files can act as both. Commands read the token from --token-file FILE.
 %s
 `, alone)
 }
@@ -413,7 +424,7 @@ func newClusterFile(name string, policy *gates.Policy, principals []founders.Fou
 	}
 	document, err := genesis.Encode()
 	if errors.Is(err, gates.ErrOpen) {
-		return nil, nil, cli.Misuse(cli.CodeUsage, "create the cluster with --principals, or remove `signed` from the policy", err)
+		return nil, nil, cli.Misuse(cli.CodeUsage, "name the cluster's people with --people, or remove `signed` from the policy", err)
 	}
 	if errors.Is(err, gates.ErrHolders) && founders.NeedsPeople(policy) {
 		return nil, nil, cli.Misuse(cli.CodeUsage, "name more people for that team or role, or require fewer approvals", err)

@@ -61,44 +61,71 @@ func (v *interview) readLine(ctx context.Context) (string, error) {
 	}
 }
 
-// askPeople returns the people's names, or nil for an open cluster.
-func (v *interview) askPeople(ctx context.Context) (people []string, err error) {
-	err = v.ask(ctx, `Who runs this cluster and approves requests? Name three people or more, such as: ann bob cho
+// askPeople sets a plan's people. It sets none for an open cluster.
+func (v *interview) askPeople(ctx context.Context, plan *founders.TeamPlan) error {
+	return v.ask(ctx, `Who runs this cluster and approves requests? Name three people or more, such as: ann bob cho
 Two are possible, but if one of them leaves, the other can't lock them out without a recovery.
 For a cluster without tokens, in which anyone may do everything, answer: open`, "People", "", func(answer string) error {
-		people, err = readPeople(answer)
+		if isOpen(answer) {
+			return nil
+		}
+		people, err := readPeople(answer, plan.Services)
+		if err == nil {
+			err = setPeople(plan, people)
+		}
+		if errors.Is(err, errTooFew) {
+			return fmt.Errorf("%w\n  For a cluster without tokens, answer: open", err)
+		}
 		return err
 	})
+}
+
+// askKinds sets a plan's kinds.
+func (v *interview) askKinds(ctx context.Context, plan *founders.TeamPlan) error {
+	return v.ask(ctx, `Which kinds of events does your application record? For example: order.*, invoice.sent
+The cluster refuses kinds that it doesn't know. Adding one later takes a second person's approval.`, "Kinds", "none", func(answer string) (err error) {
+		plan.Kinds, err = founders.ReadKinds(answer)
+		return err
+	})
+}
+
+func isOpen(people string) bool { return strings.EqualFold(strings.TrimSpace(people), "open") }
+
+// readPeople reads the answer to the question People.
+func readPeople(answer string, services []founders.Founder) ([]founders.Founder, error) {
+	people, err := founders.ReadPeople(answer)
+	for _, person := range people {
+		if founders.Find(services, person.Name) >= 0 {
+			return nil, fmt.Errorf("%s is the name of a service: name only people", person.Name)
+		}
+	}
 	return people, err
 }
 
-// readPeople reads the answer to the question People.
-func readPeople(answer string) ([]string, error) {
-	people := strings.Fields(strings.ReplaceAll(strings.ToLower(answer), ",", " "))
-	if slices.Equal(people, []string{"open"}) {
-		return nil, nil
-	}
-	for i, name := range people {
-		if err := gates.CheckMember(name); err != nil {
-			return nil, err
-		}
-		switch {
-		case name == founders.Application:
-			return nil, fmt.Errorf("%s is the name for applications, which is added for you: name only people", name)
-		case name == "and":
-			return nil, errors.New("separate the names with spaces or commas only")
-		case slices.Contains(people[:i], name):
-			return nil, fmt.Errorf("%s is named twice", name)
+// errTooFew is wrapped if fewer than two people would run a cluster.
+var errTooFew = errors.New("name at least two people to run the cluster")
+
+// setPeople divides people into a plan's equals and its others.
+func setPeople(plan *founders.TeamPlan, people []founders.Founder) error {
+	var equals []string
+	var others []founders.Founder
+	for _, person := range people {
+		if person.IsEqual() && !person.Has(gates.Responder) {
+			equals = append(equals, person.Name)
+		} else {
+			others = append(others, person)
 		}
 	}
-	switch len(people) {
+	switch len(equals) {
 	case 0:
-		return nil, errors.New("name at least two people, or answer: open")
+		return errTooFew
 	case 1:
-		return nil, errors.New("one person isn't enough: you can't approve your own requests, and with two names you could bypass every rule.\n" +
-			"  Name a second person, or answer: open. To try approvals alone, see `exonode policy new --help`")
+		return fmt.Errorf("one person isn't enough, since you can't approve your own requests: %w.\n"+
+			"  Don't use two names yourself, or you could bypass every rule. To try approvals alone, see `exonode policy new --help`", errTooFew)
 	}
-	return people, nil
+	plan.People = equals
+	plan.Others = others
+	return nil
 }
 
 // readProtect sets a plan's items from the answer to the question Protect. It returns possible mistakes.
@@ -121,13 +148,12 @@ func readProtect(plan *founders.TeamPlan, answer string) ([]policyfile.Problem, 
 	return doubts, err
 }
 
-// askRules asks what needs approval among some people.
-func (v *interview) askRules(ctx context.Context, people []string) (*founders.TeamPlan, error) {
-	plan := &founders.TeamPlan{People: people}
+// askRules asks what needs approval among a plan's people.
+func (v *interview) askRules(ctx context.Context, plan *founders.TeamPlan) error {
 	var doubted string
 	err := v.ask(ctx, `What needs approval? List kinds of events, separated by commas, or * for everything.
 For example: app.deploy, payment.send if amount > 1000
-If no event needs approval, as in an audit trail, answer: none`, "Protect", "app.deploy", func(answer string) error {
+If no event needs approval, as in an audit trail, answer: none`, "Protect", "none", func(answer string) error {
 		doubts, err := readProtect(plan, answer)
 		if len(doubts) > 0 && answer != doubted {
 			doubted = answer
@@ -135,7 +161,7 @@ If no event needs approval, as in an audit trail, answer: none`, "Protect", "app
 		}
 		return err
 	})
-	for i, most := 0, min(len(people)-1, gates.MaxApprovals); i < len(plan.Items) && most > 1 && err == nil; i++ {
+	for i, most := 0, min(len(plan.People)-1, gates.MaxApprovals); i < len(plan.Items) && most > 1 && err == nil; i++ {
 		x := &plan.Items[i]
 		err = v.ask(ctx, "How many people must approve "+policyfile.Selected(x)+", besides the requester?", "Approvals", "1", func(answer string) error {
 			x.Approvals, _ = strconv.Atoi(answer)
@@ -150,7 +176,7 @@ If no event needs approval, as in an audit trail, answer: none`, "Protect", "app
 something in its name, and then approve it. To prevent that, its requests can need two approvals.`,
 			"Require two approvals for requests by "+founders.Application+"?", "yes", yesOrNo(&plan.SharedToken))
 	}
-	return plan, err
+	return err
 }
 
 // yesOrNo returns a function that reads an answer into yes.

@@ -87,6 +87,7 @@ func TestAddToGenesis(t *testing.T) {
 // TestTeamPlan uses names to which YAML gives a meaning.
 func TestTeamPlan(t *testing.T) {
 	plan := TeamPlan{People: []string{"null", "true"}, Items: []gates.Protection{{What: "app.deploy", Approvals: 1}}, SharedToken: true}
+	plan.Services, _ = ReadServices(Application)
 	policy := compile(t, string(plan.Document()))
 	if got := policy.Teams[0].Members; !slices.Equal(got, plan.People) {
 		t.Errorf("the reviewers are %q", got)

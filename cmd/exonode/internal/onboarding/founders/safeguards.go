@@ -24,6 +24,12 @@ func NamesSetting(document []byte) (erasable, set bool) {
 	return *file.ErasableNames, true
 }
 
+// SetsSeparation reports whether a policy file has the line separation.
+func SetsSeparation(document []byte) bool {
+	var file struct{ Separation string }
+	return yaml.Unmarshal(document, &file) == nil && file.Separation != ""
+}
+
 // WithSecondPerson makes erasures and releases of holds wait for approval, unless a policy says otherwise. The note is for
 // the user, and "" if nothing has changed. It fails if there is no second person to approve. people is empty for an open
 // cluster, where everyone may do everything.

@@ -12,29 +12,37 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// Application is the principal of a TeamPlan for applications and CI jobs.
-const Application = "ci"
-
 // TeamPlan describes a cluster that a few people run as equals, and that none of them controls alone.
 type TeamPlan struct {
 	// People are at least two.
 	People []string
+	// Others are people with roles of their own. Services are applications and CI jobs.
+	Others, Services []Founder
+	// Kinds are the application's kinds and families, which need no registration.
+	Kinds []string
 	// Items say what is protected, without By. There may be none.
 	Items []gates.Protection
-	// SharedToken is set if the people may have the application's token. One approval of its request
+	// SharedToken is set if the people may have a service's token. One approval of its request
 	// could then be the requester's own, so it needs two.
 	SharedToken bool
 	// ErasableNames is the policy's setting.
 	ErasableNames bool
 }
 
-// Founders gives the people every role except the one that skips approval.
+// Founders gives the people every role except the one that skips approval, and adds the other principals.
 func (t *TeamPlan) Founders() (all []Founder) {
-	roles := slices.DeleteFunc(gates.Roles(), func(r gates.Role) bool { return r == gates.Responder })
 	for _, name := range t.People {
-		all = append(all, Founder{Name: name, Roles: roles})
+		all = append(all, Founder{Name: name, Roles: equalRoles()})
 	}
-	return append(all, Founder{Name: Application, Roles: []gates.Role{gates.Submitter, gates.Reader}})
+	return slices.Concat(all, t.Others, t.Services)
+}
+
+// ServiceNames returns the names of the services.
+func (t *TeamPlan) ServiceNames() (names []string) {
+	for _, f := range t.Services {
+		names = append(names, f.Name)
+	}
+	return names
 }
 
 // Single returns the items that need only one approval.
@@ -54,6 +62,12 @@ separation: dynamic # people have several roles, but can't approve their own req
 	if t.ErasableNames {
 		b.WriteString("erasable_names: true # an event's actor and subject are erased with its payload\n")
 	}
+	if len(t.Kinds) > 0 {
+		b.WriteString("\n# Your kinds of events. The cluster refuses others, unless they are built in or registered.\nkinds:\n")
+		for _, kind := range t.Kinds {
+			fmt.Fprintf(&b, "  %q: {}\n", kind)
+		}
+	}
 	if len(t.Items) > 0 {
 		t.writeProtect(&b)
 	} else {
@@ -68,16 +82,25 @@ overrides:
 	if len(t.Items) == 0 {
 		fmt.Fprintf(&b, "  - {kind: %s, remove: true} # by default, events of this built-in kind wait too\n", catalog.KindWorkspaceDelete)
 	}
-	// A cluster refuses every amendment that asks for more approvers than it has. So count neither the requester,
-	// nor one person who may leave.
-	if approvers := max(len(t.People)-2, 1); approvers < len(gates.Branches()) {
+	if item := SupersedeApproval(len(t.People)); item != "" {
 		fmt.Fprintf(&b, `
 # By default, "policy amend --supersede" needs three approvals, which is too many if one of you leaves.
 approvals:
-  - {kind: governance.supersede, count: %d, roles: [legislator], ttl: 7d, wait: 1d}
-`, approvers)
+  - %s
+`, item)
 	}
 	return b.Bytes()
+}
+
+// SupersedeApproval returns the item of a policy's approvals that a number of equals can meet, or "" if they can meet
+// the built-in one. A cluster refuses every amendment that asks for more approvers than it has. So the item counts
+// neither the requester, nor one person who may leave.
+func SupersedeApproval(equals int) string {
+	approvers := max(equals-2, 1)
+	if approvers >= len(gates.Branches()) {
+		return ""
+	}
+	return fmt.Sprintf("{kind: governance.supersede, count: %d, roles: [legislator], ttl: 7d, wait: 1d}", approvers)
 }
 
 // writeProtect writes the team and the protect list.
@@ -103,10 +126,13 @@ protect:
 	for _, x := range t.Items {
 		item(x.What, x.If, x.Approvals)
 	}
-	if t.SharedToken {
-		fmt.Fprintf(b, "  # With the token of %s, a reviewer could approve their own request. So it needs two approvals.\n", Application)
+	if !t.SharedToken {
+		return
+	}
+	for _, service := range t.ServiceNames() {
+		fmt.Fprintf(b, "  # With the token of %s, a reviewer could approve their own request. So it needs two approvals.\n", service)
 		for _, x := range t.Single() {
-			condition := "event.principal == '" + Application + "'"
+			condition := "event.principal == '" + service + "'"
 			if x.If != "" {
 				condition += " && (" + x.If + ")"
 			}

@@ -24,6 +24,7 @@ func TestDeletionsNeedASecondPerson(t *testing.T) {
 	for size := 2; size <= len(people); size++ {
 		for _, items := range [][]gates.Protection{nil, {{What: "app.deploy", Approvals: 1}}, {{What: "*", Approvals: 1}}} {
 			plan := TeamPlan{People: people[:size], Items: items, SharedToken: true}
+			plan.Services, _ = ReadServices(Application)
 			policy := compile(t, string(plan.Document()))
 			if gaps := policyfile.DeletionGaps(policy); gaps != nil {
 				t.Errorf("%+v: %v", plan, gaps)
