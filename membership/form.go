@@ -26,8 +26,8 @@ type FormConfig struct {
 	Nonce func() chain.ID
 	// Rand returns jitter in [0,1).
 	Rand func() float64
-	// Waiting, if not nil, is told each new reason why the cluster hasn't formed yet.
-	Waiting func(reason string)
+	// Waiting, if not nil, is told each decision that has a new reason.
+	Waiting func(FormationDecision)
 	Log     *slog.Logger
 }
 
@@ -93,6 +93,7 @@ func (f *former) decide(held *Proposal) FormationDecision {
 		Self:    f.h.Self(),
 		Genesis: f.h.cfg.Genesis,
 		Expect:  f.h.cfg.Expect,
+		Doubt:   f.h.doubt(),
 		Promise: held,
 		Hellos:  slices.Collect(maps.Values(f.heard)),
 		Fresh:   helloFresh,
@@ -101,7 +102,7 @@ func (f *former) decide(held *Proposal) FormationDecision {
 		f.cfg.Log.Info("forming the cluster", "step", d.Step, "reason", d.Reason)
 		f.reason = text
 		if f.cfg.Waiting != nil {
-			f.cfg.Waiting(d.Reason)
+			f.cfg.Waiting(d)
 		}
 	}
 	return d
@@ -162,7 +163,7 @@ func (f *former) act(ctx context.Context, d FormationDecision, held *Proposal) (
 		return false, true, f.h.cfg.Promises.Release(held.Digest())
 	case StepWithdraw:
 		return false, false, f.giveUp(ctx, *held)
-	case StepWait:
+	case StepWait, StepConfirm:
 	}
 	return false, false, nil
 }

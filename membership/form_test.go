@@ -42,6 +42,36 @@ func TestFormOne(t *testing.T) {
 	})
 }
 
+// TestFormAwaitsConfirmation leaves one node unconfirmed, whether it would propose or promise.
+func TestFormAwaitsConfirmation(t *testing.T) {
+	for last := range 3 {
+		inSim(t, 1, 3, 3, func(t *testing.T, s *sim) {
+			s.nodes[last].unconfirmed.Store(true)
+			for _, n := range s.nodes {
+				n.start()
+			}
+			time.Sleep(time.Minute)
+			if len(s.clusters) > 0 {
+				t.Fatalf("formed without a confirmation of node %d", last)
+			}
+			s.nodes[last].unconfirmed.Store(false)
+			s.converge(10 * time.Second)
+			s.want("abc")
+		})
+	}
+}
+
+func TestUnconfirmedNodeJoins(t *testing.T) {
+	inSim(t, 1, 2, 1, func(_ *testing.T, s *sim) {
+		s.nodes[0].unconfirmed.Store(true)
+		s.nodes[0].start()
+		time.Sleep(time.Minute)
+		s.nodes[1].start()
+		s.converge(10 * time.Second)
+		s.want("b")
+	})
+}
+
 func TestFormInAnyOrder(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
 		t.Run(fmt.Sprint(order), func(t *testing.T) {

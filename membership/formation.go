@@ -19,6 +19,8 @@ type FormationInput struct {
 	// Expect is the number of servers in the first configuration. If at least twice as many
 	// nodes look for each other while the network is partitioned, two clusters can form.
 	Expect int
+	// Doubt is why this node may form no cluster until an operator confirms that, or "". It may still join one.
+	Doubt string
 	// Promise is the proposal that this node has durably promised to follow, or nil.
 	Promise *Proposal
 	// Hellos are the authenticated answers of peers.
@@ -42,6 +44,8 @@ type Step string
 const (
 	// StepWait: ask again later.
 	StepWait Step = "wait"
+	// StepConfirm: wait for an operator to confirm a new cluster, and keep looking for an existing one.
+	StepConfirm Step = "confirm"
 	// StepStart: other nodes have started a configuration that includes this node. Start raft,
 	// and wait for the leader.
 	StepStart Step = "start"
@@ -104,6 +108,10 @@ func decideStep(in FormationInput, peers []HeardHello) FormationDecision {
 		return d
 	}
 	candidates, notes := formingPeers(in, peers)
+	if in.Doubt != "" {
+		found := fmt.Sprintf("%d of %d nodes found", len(candidates), in.Expect)
+		return because(StepConfirm, "%s", strings.Join(append([]string{in.Doubt, found}, notes...), "; "))
+	}
 	if in.Promise == nil {
 		return decideUnbound(in, candidates, notes)
 	}

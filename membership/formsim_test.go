@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +47,8 @@ type simNode struct {
 	self Member
 	// sees are the addresses that discovery yields.
 	sees []string
+	// unconfirmed makes the node wait for an operator.
+	unconfirmed atomic.Bool
 
 	// Guarded by sim.mu:
 	disk     *crashFS
@@ -124,6 +127,12 @@ func (n *simNode) start() {
 	}
 	h, err := NewHandler(HandlerConfig{
 		Self: n.self, Genesis: chain.Hash{1}, Expect: n.s.expect, Promises: p,
+		Doubt: func() string {
+			if n.unconfirmed.Load() {
+				return "the cluster file is old"
+			}
+			return ""
+		},
 		Cluster: nodeCluster{n}, Allowed: func(string) bool { return true },
 		Log: slog.New(slog.DiscardHandler),
 	})

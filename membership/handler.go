@@ -32,7 +32,9 @@ type HandlerConfig struct {
 	Self    Member
 	Genesis chain.Hash
 	// Expect is the size of the first configuration, or 0 if this node can only join a cluster.
-	Expect   int
+	Expect int
+	// Doubt returns FormationInput.Doubt. It must not block, and may be nil.
+	Doubt    func() string
 	Promises *Promises
 	// Lineage is the value of Hello.Lineage.
 	Lineage string
@@ -74,6 +76,13 @@ func (h *Handler) Self() Member {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.self
+}
+
+func (h *Handler) doubt() string {
+	if h.cfg.Doubt == nil {
+		return ""
+	}
+	return h.cfg.Doubt()
 }
 
 // Move changes the addresses at which this node says that it listens.
@@ -210,6 +219,8 @@ func (h *Handler) promise(peer string, in PromiseRequest) (PromiseReply, error) 
 	switch {
 	case h.cfg.Cluster.HasState():
 		return PromiseReply{}, ErrHasState
+	case h.doubt() != "": // the proposer may have another clock, or an older build
+		return PromiseReply{}, fmt.Errorf("%w: no operator has confirmed a new cluster on this node", ErrUnavailable)
 	case p.Proposer().NodeID != peer:
 		return PromiseReply{}, fmt.Errorf("%w: node %s sent a proposal by %s", ErrRefused, peer, p.Proposer().NodeID)
 	case p.Proposer().NodeID == h.cfg.Self.NodeID:

@@ -8,7 +8,7 @@ func newAccess(s *storage, tokens *tokens) *access.Access {
 		Open:      len(s.cfg.Cluster.Genesis.Grants) == 0,
 		Anonymous: s.cfg.API.Anonymous,
 		View:      s.view,
-		Waiting:   func() string { return s.waiting.Load().(string) },
+		Waiting:   s.waitsFor,
 		Now:       s.clock.Now,
 		Record:    s.journal.Write,
 		Tokens:    tokens,

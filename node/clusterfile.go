@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
 	"github.com/exonode/exonode/internal/text/textfile"
@@ -100,6 +102,28 @@ func (c *ClusterFile) Encode() (_ []byte, err error) {
 		return nil, fmt.Errorf("%w: %w", ErrClusterFile, err)
 	}
 	return append(b, '\n'), nil
+}
+
+const (
+	// youngFor is how long a cluster file may form a cluster unasked.
+	youngFor = 7 * 24 * time.Hour
+	// clockSlack is how far the clock of the machine that ran init may have been ahead.
+	clockSlack = time.Minute
+)
+
+// Doubt returns why a production cluster may have been formed from this file before, or "". It goes by the date in the
+// genesis document, which neither copying the file nor rotating its secret changes.
+func (c *ClusterFile) Doubt(now time.Time) string {
+	age := now.Sub(c.Genesis.Created)
+	switch {
+	case c.Genesis.Environment != string(gates.Production):
+		return ""
+	case age < -clockSlack:
+		return "the cluster file's age is unknown: its date, " + c.Genesis.Created.UTC().Format(time.RFC3339) + ", is in this host's future"
+	case age >= youngFor:
+		return fmt.Sprintf("the cluster file is %d days old", age/(24*time.Hour))
+	}
+	return ""
 }
 
 // maxClusterFile is large enough for any genesis document, however it is escaped.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
@@ -122,4 +123,33 @@ func FuzzParseClusterFile(f *testing.F) {
 			t.Fatalf("%q became %q, %v", b, again, err)
 		}
 	})
+}
+
+func TestClusterFileDoubt(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	for _, test := range []struct {
+		environment gates.Environment
+		age         time.Duration
+		want        string
+	}{
+		{gates.Production, 0, ""},
+		{gates.Production, week - time.Second, ""},
+		{gates.Production, week, "7 days old"},
+		{gates.Production, -time.Minute, ""},
+		{gates.Production, -time.Minute - time.Second, "age is unknown"},
+		{gates.Staging, 100 * week, ""},
+		{gates.Development, -week, ""},
+	} {
+		first := newCluster(t, test.environment)
+		rotated, err := node.RenewClusterFile(first.Document)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range []*node.ClusterFile{first, rotated} {
+			got := file.Doubt(first.Genesis.Created.Add(test.age))
+			if (got == "") != (test.want == "") || !strings.Contains(got, test.want) {
+				t.Errorf("%s after %v: %q, want %q", test.environment, test.age, got, test.want)
+			}
+		}
+	}
 }

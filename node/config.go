@@ -151,6 +151,10 @@ type Discovery struct {
 	// Expect is the number of nodes that form the cluster. With 0, the node never forms a
 	// cluster, and only joins one.
 	Expect int
+	// Confirm makes the node wait for `exonode cluster form` before it forms a cluster, if ClusterFile.Doubt gives a
+	// reason. ClusterPath is the cluster file's path, for that command.
+	Confirm     bool
+	ClusterPath string
 }
 
 // API configures how clients reach the node.

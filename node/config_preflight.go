@@ -83,13 +83,24 @@ type About struct {
 	Rules uint64 `json:"rules"`
 	// Clock is the time on the node's clock.
 	Clock time.Time `json:"clock"`
+	// Member is set if the node has Raft's state. Founding is nil unless it is trying to form a cluster. Nodes of
+	// version 0.5.0 send neither.
+	Member   bool      `json:"member,omitempty"`
+	Founding *Founding `json:"founding,omitempty"`
 
 	// Sent and Received are when AskSeed sent its request and received the answer.
 	Sent, Received time.Time `json:"-"`
 }
 
 func (n *network) about(context.Context, transport.Peer, []byte) ([]byte, error) {
-	return json.Marshal(About{Name: n.cfg.Name, Version: n.cfg.Version, Rules: n.store.view().Rules(), Clock: n.faults.Now()})
+	about := About{
+		Name: n.cfg.Name, Version: n.cfg.Version, Rules: n.store.view().Rules(), Clock: n.faults.Now(),
+		Member: clusterView{network: n}.HasState(), Founding: n.founding.state(),
+	}
+	if about.Founding != nil {
+		about.Founding.Peers = n.candidates()
+	}
+	return json.Marshal(about)
 }
 
 // AskSeed is CheckSeed, and also returns the node's version and clock. If self is not nil, it proves that key, so

@@ -132,6 +132,7 @@ func (n *network) listen(share conns.Shares, gate *copies.CommitGate) (err error
 	}
 	n.host.Attach = func() (rafthost.Session, error) { return n.trans.AttachRaft() }
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
+	n.trans.Handle(transport.ClassJoin, methodConfirmForming, n.confirmForming)
 	n.trans.Handle(transport.ClassJoin, methodReached, n.reachedAt)
 	n.trans.Handle(transport.ClassJoin, methodJoinReport, n.hearJoiner) // without a quorum too, since it reveals nothing
 	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessFenced(n.secret.guard(n.pendingAdmission)))
@@ -157,7 +158,7 @@ func (n *network) openMembership() error {
 		return struct{}{}, remoteError(n.planner.admit(ctx, m))
 	})
 	n.handler, err = membership.NewHandler(membership.HandlerConfig{
-		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.expect(), Promises: promises, Lineage: n.lineage.own,
+		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.expect(), Doubt: n.formingDoubt, Promises: promises, Lineage: n.lineage.own,
 		Cluster: clusterView{n, admit}, Epoch: n.store.epoch, Allowed: n.members.Allowed,
 		Heard: n.members.Moved, Greeted: n.greeted, Log: n.log,
 	})

@@ -44,22 +44,7 @@ func (n *network) enterCluster(ctx context.Context) error {
 	// So it joins. A node that was prepared from a backup joins too, and so does one that has set
 	// its state aside.
 	if n.expect() > 0 && !state.Exists() && !n.store.dir.MustJoin() {
-		n.joinTracker.begin()
-		n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
-		// The slowest name may be that of the only node that still has the ledger, such as a standby.
-		if err := n.discovery.AwaitSeeds(ctx); err != nil {
-			return err
-		}
-		outcome, err = membership.Form(ctx, membership.FormConfig{
-			Handler:    n.handler,
-			Candidates: n.candidates,
-			Call:       n.callJoin,
-			Waiting:    n.joinTracker.forming,
-			Nonce:      nonce,
-			Rand:       mathrand.Float64,
-			Log:        n.log,
-		})
-		if err != nil {
+		if outcome, err = n.form(ctx); err != nil {
 			return err
 		}
 	}
@@ -71,6 +56,27 @@ func (n *network) enterCluster(ctx context.Context) error {
 		return n.host.Start()
 	}
 	return n.join(ctx, append(outcome.Addrs, n.store.dir.PeerAddrs()...))
+}
+
+// form looks for other nodes until it knows how this one should start.
+func (n *network) form(ctx context.Context) (membership.FormationDecision, error) {
+	n.joinTracker.begin()
+	n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
+	n.beginFounding()
+	defer n.founding.end()
+	// The slowest name may be that of the only node that still has the ledger, such as a standby.
+	if err := n.discovery.AwaitSeeds(ctx); err != nil {
+		return membership.FormationDecision{}, err
+	}
+	return membership.Form(ctx, membership.FormConfig{
+		Handler:    n.handler,
+		Candidates: n.candidates,
+		Call:       n.callJoin,
+		Waiting:    n.noteFormation,
+		Nonce:      nonce,
+		Rand:       mathrand.Float64,
+		Log:        n.log,
+	})
 }
 
 func nonce() (id chain.ID) {

@@ -33,6 +33,8 @@ type joinFacts struct {
 	calls map[string]error
 	// formation says why no cluster has formed, or is "" if the node joins one.
 	formation string
+	// confirmation is the advice for the operator if the node waits for `exonode cluster form`, or "".
+	confirmation string
 	// roundErr is why the last attempt to join failed. request is the pending request for the node's admission, or 0.
 	roundErr error
 	request  uint64
@@ -70,6 +72,8 @@ func (f *joinFacts) cause() (code health.Code, detail string) {
 		return health.CodeJoining, progress
 	case refusal != "" && refusalMatters:
 		return health.CodeJoinRefused, refusal
+	case f.confirmation != "":
+		return health.CodeFormUnconfirmed, f.confirmation
 	case forming && answered:
 		return health.CodeNotFormed, f.formation
 	case silence != "" && !answered:

@@ -40,6 +40,7 @@ func (n *network) ownJoiner() (nodeapi.Joiner, bool) {
 	facts := n.joinTracker.facts(awaitsLeader, time.Now())
 	facts.have, facts.want, facts.fetching = n.catchup.Progress()
 	facts.fetchErr = n.catchup.Err()
+	_, facts.confirmation = n.waitsFor()
 	code, detail := facts.cause()
 	j := nodeapi.Joiner{NodeID: n.id, Name: n.cfg.Name, APIAddr: n.APIAddr(), Code: string(code), Detail: detail}
 	if code == health.CodeJoinApproval {

@@ -138,9 +138,11 @@ func (o *operator) Ready() error {
 			RetryAfterMillis: 500,
 		}
 	}
+	what, hint := o.waitsFor()
 	return &api.Error{
 		Code:             api.NotReady,
-		Message:          fmt.Sprintf("waiting %s (phase %s)", o.waiting.Load(), o.phase.Load()),
+		Message:          fmt.Sprintf("waiting %s (phase %s)", what, o.phase.Load()),
+		Hint:             hint,
 		RetryAfterMillis: 500,
 	}
 }

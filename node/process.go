@@ -26,19 +26,29 @@ const (
 // forLeader is the last thing that a starting node waits for.
 const forLeader = "for a leader, and to apply the committed entries"
 
-// process is what all parts of a node share: its name, configuration and phase. Only phase and waiting
-// change after INIT.
+// process is what all parts of a node share: its name, configuration and phase. Only phase, waiting
+// and founding change after INIT.
 type process struct {
-	cfg     Config
-	log     *slog.Logger
-	id      string // the node ID
-	started time.Time
-	faults  *faults.Set // nil unless the node was started for chaos tests
-	journal *journal.Journal
-	emptied *emptiedFiles
-	board   *damage.Board
-	phase   atomic.Value // Phase
-	waiting atomic.Value // string: what the node waits for before READY
+	cfg      Config
+	log      *slog.Logger
+	id       string // the node ID
+	started  time.Time
+	faults   *faults.Set // nil unless the node was started for chaos tests
+	journal  *journal.Journal
+	emptied  *emptiedFiles
+	board    *damage.Board
+	phase    atomic.Value // Phase
+	waiting  atomic.Value // string: what the node waits for before READY
+	founding founding
+}
+
+// waitsFor says what the node waits for before it is ready. The hint is "" unless an operator must act.
+func (p *process) waitsFor() (what, hint string) {
+	if f := p.founding.state(); f != nil && f.Doubt != "" {
+		return "for an operator to confirm a new ledger, because " + f.Doubt, f.Advice()
+	}
+	what, _ = p.waiting.Load().(string)
+	return what, ""
 }
 
 // NodeID returns this node's id.

@@ -22,6 +22,7 @@ const (
 // The quorum and the members.
 const (
 	CodeNotFormed          Code = "not_formed"
+	CodeFormUnconfirmed    Code = "form_unconfirmed"
 	CodeNoLeader           Code = "no_leader"
 	CodeVotersDisconnected Code = "voters_disconnected"
 	CodeQuorumLost         Code = "quorum_lost"
@@ -143,7 +144,7 @@ func Codes() []Code {
 	return []Code{
 		CodeChainSplit, CodeCloneRefused, CodeDiskReverted, CodeDisksReverted, CodeRevertRepaired,
 		CodeForked, CodeCopyRunning, CodeCopyStopped, CodeTwoClusters, CodeRecoveredTwice,
-		CodeNotFormed, CodeNoLeader, CodeVotersDisconnected, CodeQuorumLost, CodeNodeDown, CodeNodeReplaced,
+		CodeNotFormed, CodeFormUnconfirmed, CodeNoLeader, CodeVotersDisconnected, CodeQuorumLost, CodeNodeDown, CodeNodeReplaced,
 		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeStandbyBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeRulesTooOld,
 		CodeClockSkew, CodeFewVoters, CodeVoterPending, CodeNotAMember, CodeNodeWarning,
 		CodeJoining, CodeJoinUnreachable, CodeJoinRefused, CodeJoinApproval, CodeJoinNotAdmitted, CodeFetchFailing, CodeJoinImpossible,

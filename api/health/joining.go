@@ -95,6 +95,10 @@ func (c *cluster) joinProblem(j *exonodev1.Joiner) Problem {
 	case CodeJoinUnreachable, CodeNotFormed: // it has found no member, but at most other new nodes
 		p.Code = CodeJoinUnreachable
 		p.Remedy = c.checkSeedsRemedy()
+	case CodeFormUnconfirmed: // this cluster exists, so the node's advice doesn't apply
+		p.Code = CodeJoinUnreachable
+		p.Text = fmt.Sprintf("%s at %s can't join yet: it has found no member", name, j.GetApiAddr())
+		p.Remedy = c.checkSeedsRemedy()
 	case CodeJoinRefused:
 		p.Remedy = "Stop it, copy the cluster file from a member, and start it again with the members' build. " +
 			fmt.Sprintf("To check the file first, run `exonode cluster join --seeds %s` on its machine.", c.seed())

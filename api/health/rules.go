@@ -71,7 +71,12 @@ func unformed(c *cluster) (out []Problem) {
 	for _, a := range c.answers {
 		if s := a.Status; s != nil {
 			text := cmp.Or(s.GetNotReady(), "the node belongs to no cluster yet")
-			if j := c.joiner(s.GetNodeId()); j != nil {
+			j := c.joiner(s.GetNodeId())
+			if Code(j.GetCode()) == CodeFormUnconfirmed {
+				out = append(out, Problem{CodeFormUnconfirmed, Failure, s.GetNodeId(), text, "Decide whether this is a new cluster: " + j.GetDetail() + "."})
+				continue
+			}
+			if j != nil {
 				text += ": " + j.GetDetail()
 			}
 			out = append(out, Problem{
@@ -371,7 +376,7 @@ func open(c *cluster) []Problem {
 		if a.Status.GetOpen() {
 			return []Problem{{
 				CodeClusterOpen, Notice, c.find(a.Status.GetNodeId()).title(), "the cluster is open: it has no principals, so anyone who can reach its API can do everything",
-				"Restrict access to the API (with a firewall, or `--api-listen 127.0.0.1:7482`), or create a new cluster with `exonode init --principals`.",
+				"Restrict access to the API (with a firewall, or `--api-listen 127.0.0.1:7482`), or create a new cluster with `exonode init --people ann,bob,cho`.",
 			}}
 		}
 	}

@@ -29,7 +29,7 @@ var onlyRead = []string{
 
 	"audit report --data-dir", "cluster recover --data-dir", "export --data-dir", "policy try --data-dir", "reset --data-dir",
 	"trust follow --data-dir", "verify --data-dir", "export --archive",
-	"check --cluster", "cluster authority --cluster", "cluster join --cluster", "cluster rotate-authority --cluster", "cluster rotate-secret --cluster", "serve --cluster",
+	"check --cluster", "cluster authority --cluster", "cluster form --cluster", "cluster join --cluster", "cluster rotate-authority --cluster", "cluster rotate-secret --cluster", "serve --cluster",
 	"check --hooks", "dev --hooks", "serve --hooks",
 
 	"anchor URL|DIRECTORY", "anchor verify URL|DIRECTORY", "audit verify DIR", "backup deleted LOCATION", "backup unfollow LOCATION", "backup verify BACKUP",

@@ -30,7 +30,7 @@ var localCommands = map[string][]string{
 	},
 	"it prints a script":            {"completion bash", "completion fish", "completion powershell", "completion zsh"},
 	"it runs nodes itself":          {"audit run", "audit test-binary", "dev", "serve"},
-	"it uses the protocol of peers": {"check"},
+	"it uses the protocol of peers": {"check", "cluster form"},
 }
 
 // isLocal reports whether a command needs no test with a proxy. Of the chaos commands, only run can leave the lab.

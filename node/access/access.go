@@ -3,6 +3,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"crypto/x509"
 	"fmt"
@@ -44,8 +45,8 @@ type Config struct {
 	// Anonymous is the principal of requests without a token; "" refuses them.
 	Anonymous string
 	View      func() *fsm.View
-	// Waiting says what a starting node waits for. Now returns the chain's time.
-	Waiting func() string
+	// Waiting says what a starting node waits for, with a hint if an operator must act. Now returns the chain's time.
+	Waiting func() (what, hint string)
 	Now     func() time.Time
 	// Record stores an event of the node durably.
 	Record func(kind, cause, subject string, payload any) error
@@ -101,9 +102,10 @@ func (a *Access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 		return nodeapi.Caller{Principal: "local"}, nil
 	}
 	if !a.founded() {
+		what, hint := a.cfg.Waiting()
 		return nodeapi.Caller{}, &api.Error{
-			Code: api.NotReady, Message: "this node can't check tokens yet: it is waiting " + a.cfg.Waiting(),
-			Hint: "start all nodes with the same cluster file, and check that they find each other (--seeds or --mdns)", RetryAfterMillis: 200,
+			Code: api.NotReady, Message: "this node can't check tokens yet: it is waiting " + what,
+			Hint: cmp.Or(hint, "start all nodes with the same cluster file, and check that they find each other (--seeds or --mdns)"), RetryAfterMillis: 200,
 		}
 	}
 	if shown == "" && a.cfg.Anonymous != "" {
@@ -120,7 +122,7 @@ func (a *Access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 		return nodeapi.Caller{Principal: known.Principal, Credential: method}, &api.Error{Code: api.Unauthorized, Reason: reason, Message: why, Hint: hint}
 	}
 	if shown == "" {
-		return refuse(api.CredentialMissing, "the request has no token", "set --token-file or EXONODE_TOKEN, or send the HTTP header `Authorization: Bearer TOKEN`; `exonode init --principals` writes tokens to credentials/; otherwise, ask an operator for one")
+		return refuse(api.CredentialMissing, "the request has no token", "set --token-file or EXONODE_TOKEN, or send the HTTP header `Authorization: Bearer TOKEN`; `exonode init` writes tokens to credentials/; otherwise, ask an operator for one")
 	}
 	var hash [32]byte
 	id, secret, ok := SplitToken(string(shown))

@@ -86,7 +86,7 @@ func newWatched(t *testing.T, logged []string, more ...gates.FirstToken) *watche
 	}
 	w.Access = New(Config{
 		Tokens: listedTokens{},
-		View:   machine.View, Now: func() time.Time { return w.now }, Log: slog.New(slog.DiscardHandler), Waiting: func() string { return "for the cluster" },
+		View:   machine.View, Now: func() time.Time { return w.now }, Log: slog.New(slog.DiscardHandler), Waiting: func() (string, string) { return "for the cluster", "" },
 		Record: func(kind, cause, subject string, payload any) error {
 			b, err := json.Marshal(payload)
 			w.records = append(w.records, kind+" "+string(b))

@@ -3,6 +3,8 @@ package e2e
 import (
 	"context"
 	"os"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -47,6 +49,25 @@ func TestAdviceNotFormed(t *testing.T) {
 	a := c.advice(health.CodeNotFormed)
 	a.says("Start the other nodes with the same cluster file")
 	c.start("n1", "n2", "n3")
+	a.resolved()
+}
+
+func TestAdviceFormUnconfirmed(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, lab.Config{Environment: "production", Policy: []byte("environment: production\nunknown_kinds: accept\n")})
+	file, err := os.ReadFile(c.ClusterFile())
+	must(t, err)
+	aged := regexp.MustCompile(`(created\\": \\")\d+`).ReplaceAll(file, []byte("${1}2020"))
+	must(t, os.WriteFile(c.ClusterFile(), aged, 0o600))
+	for _, name := range []string{"n1", "n2", "n3"} {
+		must(t, c.Start(name))
+	}
+	a := c.advice(health.CodeFormUnconfirmed)
+	a.says("days old", "restore a backup", "start all its nodes")
+	a.await("three waiting nodes", func(r health.Report, _ int) bool {
+		return len(slices.DeleteFunc(r.Problems, func(p health.Problem) bool { return p.Code != a.Code })) == 3
+	})
+	a.run("exonode cluster form")
 	a.resolved()
 }
 

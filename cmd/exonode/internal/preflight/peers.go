@@ -35,6 +35,9 @@ func Cluster(ctx context.Context, cfg node.Config, file string) (found []Finding
 		seeds = append(seeds, askAnnounced(ctx, cfg.Cluster, data.Identity, survey.Nodes)...)
 	}
 	found = append(found, judgeSeeds(seeds, cfg.Discovery, used)...)
+	if !data.Used && cfg.Discovery.Expect > 0 && !cfg.Standby {
+		found = append(found, judgeForming(cfg.Cluster.Doubt(time.Now()), seeds)...)
+	}
 	found = append(found, judgeLoopback(ctx, cfg.Listen, seeds, cfg.Discovery.MDNS)...)
 	found = append(found, judgeVersions(seeds, cfg.Version))
 	return append(found, judgeClock(seeds, time.Now(), cfg.Cluster.Genesis.Created, data.Applied))
@@ -86,6 +89,17 @@ func judgeSeeds(seeds []seedAnswer, d node.Discovery, used bool) (found []Findin
 		found = append(found, Passed(check, "no seeds to ask"))
 	}
 	return found
+}
+
+// judgeForming warns if a new node would wait for `exonode cluster form`. doubt is that of the cluster file.
+func judgeForming(doubt string, seeds []seedAnswer) []Finding {
+	// A node of 0.5.0 doesn't say whether it is a member, but only a member has a rules version above the first.
+	isMember := func(s seedAnswer) bool { return s.err == nil && (s.Member || s.Rules > gates.FirstRules) }
+	if doubt == "" || slices.ContainsFunc(seeds, isMember) {
+		return nil
+	}
+	remedy := node.RestoreInstead + ". To begin a new ledger, start all its nodes, and then run `exonode cluster form` on one of their hosts"
+	return []Finding{Warning("forming", remedy, "the node finds no cluster to join, and waits for an operator to confirm a new ledger, because %s", doubt)}
 }
 
 // judgeLoopback warns if only this host could reach the node, although it looks for nodes elsewhere.

@@ -23,7 +23,7 @@ import (
 
 func clusterCommand(a *cli.App) *cobra.Command {
 	return cli.Parent("cluster", "Manage cluster members and leadership",
-		membersCommand(a), joinCommand(a), leaveCommand(a), removeCommand(a), transferCommand(a), promoteCommand(a), rotateCommand(a), rotateNodeKeyCommand(a), rotateSecretCommand(a),
+		membersCommand(a), formCommand(a), joinCommand(a), leaveCommand(a), removeCommand(a), transferCommand(a), promoteCommand(a), rotateCommand(a), rotateNodeKeyCommand(a), rotateSecretCommand(a),
 		rotateAuthorityCommand(a), authorityCommand(a), logLevelCommand(a), scrubCommand(a), recoverCommand(a), takeArchiveCommand(a),
 		refillArchiveCommand(a), recordLossCommand(a))
 }

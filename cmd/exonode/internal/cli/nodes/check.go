@@ -32,6 +32,8 @@ try the archive, and deletes both. It doesn't check the stored data: use "exonod
 It warns if the data directory is in memory or in a container's own layer, and if the node
 would listen only on loopback while its seeds are elsewhere.
 
+It warns if the node would wait for "exonode cluster form", because the cluster file is old.
+
 It warns if no redaction could complete in the archive, if a lifecycle rule would delete
 the archive or make it unreadable, and if --local-window relies on an archive that keeps
 no old versions.
@@ -81,7 +83,7 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 		found = append(found, preflight.Passed("settings", "valid, for cluster %s", cfg.Cluster.Genesis.ClusterName))
 	}
 	if err == nil && cfg.Exposed() {
-		found = append(found, preflight.Warning("settings", "restrict access to the API, or create a cluster with `exonode init --principals`",
+		found = append(found, preflight.Warning("settings", "restrict access to the API, or create a cluster with `exonode init --people ann,bob,cho`",
 			"the cluster is open: anyone who reaches %s may do everything", f.api))
 	}
 	for _, text := range a.Locations.Warnings {

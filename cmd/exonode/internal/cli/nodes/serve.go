@@ -88,7 +88,10 @@ func serveCommand(a *cli.App) *cobra.Command {
 		Long: `Run a node until it is interrupted. A node with an empty data directory joins a running
 cluster. If there is none yet and you set --bootstrap-expect, it forms a new cluster with
 the other nodes. Nodes find each other through --seeds or --mdns. See
-docs/run/deploy.md.`,
+docs/run/deploy.md.
+
+A node can't tell a lost data directory from a first start. So if a production cluster's
+file is a week old, the node forms a cluster only after "exonode cluster form".`,
 		Example: `  exonode serve --cluster cluster.json --data-dir /var/lib/exonode --bootstrap-expect 3 --mdns
   exonode serve --cluster cluster.json --data-dir /var/lib/exonode --seeds nodes.example.org:7480`,
 		Args: cli.NoArgs,
@@ -127,7 +130,7 @@ docs/run/deploy.md.`,
 			}
 			if cfg.Exposed() {
 				logger.Warn("this cluster is open: it has no principals, and anyone who reaches its API may do everything", "api", f.api,
-					"hint", "restrict access to the API (a firewall, or --api-listen 127.0.0.1:7482), or create a new cluster with `exonode init --principals`")
+					"hint", "restrict access to the API (a firewall, or --api-listen 127.0.0.1:7482), or create a new cluster with `exonode init --people ann,bob,cho`")
 			}
 			a.Files.OnCheck(func(_ context.Context, asked bool) {
 				if asked {
@@ -264,6 +267,14 @@ func logStart(cfg node.Config) {
 		"peer_listen", cfg.Listen.Peer, "gossip_listen", cfg.Listen.Gossip, "api_listen", cfg.API.Listen)
 }
 
+// absolute returns a path that works in any directory, if it can.
+func absolute(path string) string {
+	if full, err := filepath.Abs(path); err == nil {
+		return full
+	}
+	return path
+}
+
 // ephemeral is hostinfo.Ephemeral for a data directory. Its large folders may be mounts of their own.
 func ephemeral(dir string) string {
 	at := func(folder string) string { return hostinfo.Ephemeral(preflight.Existing(filepath.Join(dir, folder))) }
@@ -368,6 +379,8 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		Logger:       logger,
 		Fatal:        fatal(&a.Printer, logger, os.Exit),
 	}
+	cfg.Discovery.Confirm = true
+	cfg.Discovery.ClusterPath = absolute(f.cluster)
 	cfg.API.PrivateMetrics = f.privateMetrics
 	cfg.API.WorkspaceRate = f.workspaceRate
 	cfg.MemoryLimit = hostinfo.MemoryLimit()
