@@ -77,7 +77,7 @@ A cluster that is created without people stays open for ever: anyone who reaches
 may do everything. Its nodes therefore accept calls only from their own machine, unless you
 start them with --api-open.`,
 		Example: `  exonode init
-  exonode init --people ann,bob,cho --kinds 'order.*'
+  exonode init --people ann,bob,cho --kinds 'order.*' --hosts host1,host2,host3
   exonode init --people ann,bob,cho,eve=auditor --services shop,billing --protect 'refund.issue if amount > 1000'
   exonode init --people ann,bob,cho --policy policy.yaml
   exonode init --environment development`,
@@ -366,7 +366,7 @@ func createCluster(pr *cli.Printer, f *initFlags, policy *gates.Policy, principa
   genesis  %s
   policy   %s
 `, f.out, result.Chain, result.Genesis, result.Environment)
-		printFirstEvent(p, policy, f.out, f.dir, principals)
+		printFirstEvent(p, policy, f, principals)
 	})
 }
 

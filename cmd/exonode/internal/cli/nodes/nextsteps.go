@@ -22,23 +22,18 @@ type steps struct {
 	policy     *gates.Policy
 	dir        string // has the founders' credentials
 	principals []founders.Founder
-	// remote is set if the nodes run on other hosts, with certificates from the cluster's authority.
-	remote bool
+	// remote is the API address of a node on another host, which has a certificate from the cluster's authority. It is ""
+	// if the node runs on this machine.
+	remote string
 }
 
-// The addresses of the first node, on another host and on this one.
-const (
-	remoteAPI = "host1:7482"
-	localAPI  = "127.0.0.1:7482"
-)
-
 // printFirstEvent shows the way from the files of init to the first event.
-func printFirstEvent(p *cli.Page, policy *gates.Policy, clusterFile, dir string, principals []founders.Founder) {
-	s := steps{p, policy, dir, principals, len(principals) > 0 && policy.Environment != gates.Development}
-	if s.remote {
-		s.startOnHosts(clusterFile)
+func printFirstEvent(p *cli.Page, policy *gates.Policy, f *initFlags, principals []founders.Founder) {
+	s := steps{Page: p, policy: policy, dir: f.dir, principals: principals}
+	if len(principals) > 0 && policy.Environment != gates.Development {
+		s.remote = s.startOnHosts(f.out, f.authority.Hosts()) + ":7482"
 	} else {
-		s.startHere(clusterFile)
+		s.startHere(f.out)
 	}
 	s.Printf("\n  %s\n", s.command(s.first(gates.Operator), "status"))
 	sender := s.sender()
@@ -60,19 +55,36 @@ func printNextSteps(p *cli.Page, policy *gates.Policy, dir string, principals []
 	steps{Page: p, policy: policy, dir: dir, principals: principals}.protectedEvent()
 }
 
-func (s steps) startOnHosts(clusterFile string) {
+// startOnHosts shows how to start three nodes, and returns the first one's host. hosts are those of the authority. Its
+// certificates cover no others, except for private addresses.
+func (s steps) startOnHosts(clusterFile string, hosts []string) string {
+	// A wildcard or a network names no host, and an IPv6 address would need brackets.
+	hosts = slices.DeleteFunc(hosts, func(host string) bool { return strings.ContainsAny(host, "*/:") })
+	discovery := "--mdns"
+	unlessMulticast := ""
+	if len(hosts) >= 3 {
+		hosts = hosts[:3]
+		discovery = "--seeds " + strings.Join(hosts, ",")
+	} else {
+		hosts = []string{"HOST1", "HOST2", "HOST3"}
+		unlessMulticast = ". If your network has no multicast, replace --mdns with\n--seeds HOST1,HOST2,HOST3"
+		s.Printf(`
+Below, HOST1, HOST2 and HOST3 stand for the private IP addresses of three hosts. Their
+certificates cover other addresses and names only if init has them, as in --hosts a,b,c.
+`)
+	}
 	s.Printf(`
-Copy the cluster file to three hosts, here host1, host2 and host3. Keep it secret:
+Copy the cluster file to the hosts, and keep it secret:
 
-  for host in host1 host2 host3; do scp %s "$host:"; done
+  for host in %s; do scp %s "$host:"; done
 
-Start a node on each host. If your network has no multicast, replace --mdns with
---seeds host1,host2,host3:
+Start a node on each host%s:
 
-  exonode serve --cluster %s --data-dir /var/lib/exonode --bootstrap-expect 3 --mdns --api-listen :7482
+  exonode serve --cluster %s --data-dir /var/lib/exonode --bootstrap-expect 3 %s --api-listen :7482
 
 Back on this machine, check the cluster:
-`, operand(clusterFile), operand(filepath.Base(clusterFile)))
+`, cli.Quoted(hosts), operand(clusterFile), unlessMulticast, operand(filepath.Base(clusterFile)), discovery)
+	return hosts[0]
 }
 
 func (s steps) startHere(clusterFile string) {
@@ -100,8 +112,8 @@ func (s steps) file(name string) string { return operand(filepath.Join(s.dir, na
 // command returns a command of exonode that reaches the cluster, with the token of a principal unless that is "".
 func (s steps) command(principal string, args ...string) string {
 	text := "exonode " + cli.Quoted(args)
-	if s.remote {
-		text += " --addr " + remoteAPI + " --tls-ca " + s.file("ca.crt")
+	if s.remote != "" {
+		text += " --addr " + s.remote + " --tls-ca " + s.file(cli.AuthorityFile)
 	}
 	if principal != "" {
 		text += " --token-file " + s.file(principal+".token")
@@ -114,10 +126,10 @@ const sampleData = `{"total":59}`
 // curl returns the command that posts an event.
 func (s steps) curl(principal, kind string) string {
 	text := "curl"
-	url := "http://" + localAPI
-	if s.remote {
-		text += " --cacert " + s.file("ca.crt")
-		url = "https://" + remoteAPI
+	url := "http://127.0.0.1:7482"
+	if s.remote != "" {
+		text += " --cacert " + s.file(cli.AuthorityFile)
+		url = "https://" + s.remote
 	}
 	if principal != "" {
 		text += ` -H "Authorization: Bearer $(cat ` + s.file(principal+".token") + `)"`
