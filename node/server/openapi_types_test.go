@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"cmp"
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake/eventjson"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/node/nodeapi"
@@ -75,10 +77,17 @@ func checkTypes(t *testing.T, file part) {
 	}
 	for _, schema := range schemas.parts() {
 		name := path.Base(schema.pointer)
-		// Other standards define these, and Ack and Submitted are checked below.
-		foreign := name == "CloudEvent" || name == "WatchEvent" || name == "Ack" || name == "Submitted" || strings.HasPrefix(name, "Otlp")
+		// Other standards define these, and Ack, Submitted and PlainEvent are checked below.
+		foreign := name == "CloudEvent" || name == "PlainEvent" || name == "WatchEvent" || name == "Ack" || name == "Submitted" || strings.HasPrefix(name, "Otlp")
 		if schema.at("properties").value != nil && !c.checked[schema.pointer] && !foreign {
 			t.Errorf("the schema %s has no Go type: add it to bodies", name)
+		}
+	}
+	for _, member := range schemas.at("PlainEvent", "properties").names() {
+		value := map[string]string{"causes": "[1]", "extensions": "{}", "priority": "1", "schema_version": "1", "effect": "{}", "time": "null"}[member]
+		text := `{"` + member + `":` + cmp.Or(value, `"YWJj"`) + `}`
+		if _, err := eventjson.Decode([]byte(text), eventjson.Options{Kind: "a.b"}); err != nil {
+			t.Errorf("PlainEvent has %s, but: %v", member, err)
 		}
 	}
 	ack, result := schemas.at("Ack", "properties").names(), schemas.at("Result", "properties").names()
