@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"cmp"
-	"cmp"
 	"encoding"
 	"encoding/json"
 	"fmt"
