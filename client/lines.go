@@ -8,8 +8,8 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/api/intake/csvjson"
-	"github.com/exonode/exonode/api/intake/eventjson"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/text/textfile"
 )
@@ -172,5 +172,5 @@ func (e *LineError) Unwrap() error { return e.Err }
 // DecodeLine decodes one event from a JSON object: a CloudEvent, or a plain event as EventLines describes
 // it. It uses the defaults and Payloads of opt. The event shares line's memory. Errors are *api.Error.
 func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
-	return eventjson.Decode(line, eventjson.Options{Workspace: opt.Workspace, Source: opt.Source, Kind: opt.Kind, Payloads: opt.Payloads})
+	return cloudevents.DecodeLine(line, cloudevents.LineOptions{Workspace: opt.Workspace, Source: opt.Source, Kind: opt.Kind, Payloads: opt.Payloads})
 }

@@ -62,7 +62,7 @@ func TestFormAwaitsConfirmation(t *testing.T) {
 }
 
 func TestUnconfirmedNodeJoins(t *testing.T) {
-	inSim(t, 1, 2, 1, func(_ *testing.T, s *sim) {
+	inSim(t, 1, 1, 2, func(_ *testing.T, s *sim) {
 		s.nodes[0].unconfirmed.Store(true)
 		s.nodes[0].start()
 		time.Sleep(time.Minute)

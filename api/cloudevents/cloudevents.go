@@ -2,7 +2,8 @@
 // chain. Payloads keep their bytes and are never re-encoded.
 //
 // It does no I/O and checks no policy. The server calls it for POST /v1/events, and programs that
-// read files of CloudEvents call it through Decode.
+// read files of CloudEvents call it through Decode. DecodeLine also reads plain events, the shorter form that
+// `exonode submit` and that route accept.
 //
 // Producers may write values that an entry can't hold. If the entry's own field can't hold an
 // attribute's value, the event keeps the value as an extension under the attribute's CloudEvents

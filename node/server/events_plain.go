@@ -11,7 +11,6 @@ import (
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/api/intake/csvjson"
-	"github.com/exonode/exonode/api/intake/eventjson"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/server/internal/ingest"
 )
@@ -47,10 +46,10 @@ func (s *service) decodePlain(h http.Header, body []byte, workspace string) (res
 		// A browser or a proxy may have added its user's credentials to another site's form.
 		return nil, false, unsupported("a browser must declare the type of plain events", "set the header Content-Type: application/json")
 	}
-	options := eventjson.Options{Workspace: workspace, Source: plainSource}
+	options := cloudevents.LineOptions{Workspace: workspace, Source: plainSource}
 	from := intake.Source{
 		TextRoom: s.cfg.MaxRequest,
-		Decode:   func(text []byte) (chain.Event, error) { return eventjson.Decode(text, options) },
+		Decode:   func(text []byte) (chain.Event, error) { return cloudevents.DecodeLine(text, options) },
 	}
 	if body, err = from.Text(body); err != nil {
 		return nil, false, err

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/api/intake/eventjson"
+	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/node/nodeapi"
@@ -85,7 +85,7 @@ func checkTypes(t *testing.T, file part) {
 	for _, member := range schemas.at("PlainEvent", "properties").names() {
 		value := map[string]string{"causes": "[1]", "extensions": "{}", "priority": "1", "schema_version": "1", "effect": "{}", "time": "null"}[member]
 		text := `{"` + member + `":` + cmp.Or(value, `"YWJj"`) + `}`
-		if _, err := eventjson.Decode([]byte(text), eventjson.Options{Kind: "a.b"}); err != nil {
+		if _, err := cloudevents.DecodeLine([]byte(text), cloudevents.LineOptions{Kind: "a.b"}); err != nil {
 			t.Errorf("PlainEvent has %s, but: %v", member, err)
 		}
 	}

@@ -1,6 +1,4 @@
-// Package eventjson decodes one event from a JSON object: a plain event, a CloudEvent, or an entry as commands print it.
-// It does no I/O and checks no policy. `exonode submit`, the Go client and POST /v1/events all call it.
-package eventjson
+package cloudevents
 
 import (
 	"bytes"
@@ -16,21 +14,21 @@ import (
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/text/textfile"
 )
 
-// Options has the values for the fields that an object leaves out.
-type Options struct {
+// LineOptions has the values for the fields that an object leaves out.
+type LineOptions struct {
 	Workspace, Source, Kind string
 	// Payloads makes the whole value the payload of an event.
 	Payloads bool
 }
 
-// Decode decodes one event. The event shares line's memory. Errors are *api.Error.
-func Decode(line []byte, opt Options) (chain.Event, error) {
+// DecodeLine decodes one event from a JSON object: a CloudEvent, a plain event, or an entry as commands print it.
+// The event shares line's memory. Errors are *api.Error.
+func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 	if !utf8.Valid(line) {
 		return chain.Event{}, api.AsError(csvjson.NotUTF8())
 	}
@@ -45,7 +43,7 @@ func Decode(line []byte, opt Options) (chain.Event, error) {
 		return chain.Event{}, err
 	}
 	if hasMember(members, "specversion") {
-		return cloudevents.Decode(line, opt.Workspace)
+		return Decode(line, opt.Workspace)
 	}
 	decode := plainEvent
 	if isEntry(members) {
@@ -79,9 +77,6 @@ func hasMember(members []member, name string) bool {
 // objectMembers splits a JSON object. It refuses duplicate names, because readers differ in which one they
 // use.
 func objectMembers(text []byte) ([]member, error) {
-	malformed := func(format string, args ...any) error {
-		return &api.Error{Code: api.Malformed, Message: fmt.Sprintf(format, args...)}
-	}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
 		return nil, malformed("not a JSON object: %s", csvjson.JSONProblem(err))
@@ -169,9 +164,9 @@ func plainEvent(members []member) (chain.Event, error) {
 	}
 	if at != nil {
 		// The first instant of 1970 means "no time". SetTime keeps what ClientTime can't hold.
-		if t, err := cloudevents.ParseTime(*at); err == nil && t >= 0 {
+		if t, err := ParseTime(*at); err == nil && t >= 0 {
 			ev.ClientTime = t
-		} else if err := cloudevents.SetTime(&ev, *at); err != nil {
+		} else if err := SetTime(&ev, *at); err != nil {
 			return ev, badMember(member{name: "time"}, err.Error())
 		}
 	}

@@ -1,4 +1,4 @@
-package eventjson
+package cloudevents
 
 import (
 	"bytes"
@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/chain"
 )
 
@@ -68,7 +67,7 @@ func entryEvent(members []member) (chain.Event, error) {
 	}
 	// A time that the entry's field couldn't hold is among the extensions.
 	if own != "" && !slices.Contains(ev.Extensions, chain.Extension{Name: "time", Value: own}) {
-		if ev.ClientTime, err = cloudevents.ParseTime(own); err != nil {
+		if ev.ClientTime, err = ParseTime(own); err != nil {
 			return refuse("client_time", "client_time: "+err.Error(), "")
 		}
 	}
