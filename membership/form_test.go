@@ -63,12 +63,12 @@ func TestFormAwaitsConfirmation(t *testing.T) {
 
 func TestUnconfirmedNodeJoins(t *testing.T) {
 	inSim(t, 1, 1, 2, func(_ *testing.T, s *sim) {
-		s.nodes[0].unconfirmed.Store(true)
-		s.nodes[0].start()
-		time.Sleep(time.Minute)
+		s.nodes[1].unconfirmed.Store(true)
 		s.nodes[1].start()
+		time.Sleep(time.Minute)
+		s.nodes[0].start()
 		s.converge(10 * time.Second)
-		s.want("b")
+		s.want("a")
 	})
 }
 
