@@ -1,6 +1,6 @@
 elsewhere 'make build' README.md
 run 'mkdir ~/shop'
-answer 'exonode init' 'ann bob cho' '' 'refund.issue if amount > 1000' 1 yes
+answer 'exonode init' 'ann bob cho' '' 'refund.issue if amount > 1000' 1 yes ''
 run 'exonode serve'
 run 'export EXONODE_ADDR'
 eventually run 'exonode status'

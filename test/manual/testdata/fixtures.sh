@@ -41,7 +41,7 @@ at() { on "$1" eval "HOSTNAME=$1; $(printf '%q ' "${@:2}")"; }
 # production [SETTING...] starts a cluster as deploy.md leaves it, and makes Ann the caller. HOSTS=4 adds a spare host.
 production() {
 	local host
-	printf '%s\n' 'ann bob cho' '' 'refund.issue if amount > 1000' 1 yes | script -qec 'exonode init' /dev/null >/dev/null
+	printf '%s\n' 'ann bob cho' '' 'refund.issue if amount > 1000' 1 yes 'host1 host2 host3 host4' | script -qec 'exonode init' /dev/null >/dev/null
 	equip "${HOSTS:-3}"
 	export EXONODE_API_LISTEN=0.0.0.0:7482 EXONODE_TLS_CERT=/etc/exonode/tls.crt EXONODE_TLS_KEY=/etc/exonode/tls.key
 	export EXONODE_ADDR=host1:7482,host2:7482,host3:7482 EXONODE_TLS_CA=$PWD/ca.crt EXONODE_TOKEN_FILE=$PWD/ann.token

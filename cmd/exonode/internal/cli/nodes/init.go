@@ -218,6 +218,11 @@ func initByInterview(ctx context.Context, a *cli.App, f *initFlags, plan *founde
 	if err := v.askRules(ctx, plan); err != nil {
 		return err
 	}
+	if f.hosts == nil {
+		if err := v.askHosts(ctx, a, f); err != nil {
+			return err
+		}
+	}
 	return createTeam(&a.Printer, f, plan)
 }
 

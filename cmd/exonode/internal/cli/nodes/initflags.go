@@ -24,7 +24,7 @@ func (f *initFlags) checkCombination(given func(flag string) bool) error {
 	for _, flag := range []struct {
 		name   string
 		values []string
-	}{{"people", f.people}, {"services", f.services}, {"kinds", f.kinds}, {"protect", f.protect}} {
+	}{{"people", f.people}, {"services", f.services}, {"kinds", f.kinds}, {"protect", f.protect}, {"hosts", f.hosts}} {
 		if flag.values != nil && len(founders.Words(joined(flag.values))) == 0 { // probably an unset variable
 			return cli.Usagef("--%s is empty: give it a value, or omit it", flag.name)
 		}

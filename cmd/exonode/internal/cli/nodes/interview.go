@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/founders"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/node/cluster/authority"
 )
 
 // interview asks the questions of `exonode init` on a terminal.
@@ -85,6 +86,21 @@ func (v *interview) askKinds(ctx context.Context, plan *founders.TeamPlan) error
 	return v.ask(ctx, `Which kinds of events does your application record? For example: order.*, invoice.sent
 The cluster refuses kinds that it doesn't know. Adding one later takes a second person's approval.`, "Kinds", "none", func(answer string) (err error) {
 		plan.Kinds, err = founders.ReadKinds(answer)
+		return err
+	})
+}
+
+// askHosts replaces the authority in f with one for the hosts of the answer.
+func (v *interview) askHosts(ctx context.Context, a *cli.App, f *initFlags) error {
+	return v.ask(ctx, `By which names will clients reach the nodes? For example: host1, host2, host3, ledger.example.com
+The nodes' certificates always cover localhost and private addresses. Add any public address.`, "Hosts", "none", func(answer string) (err error) {
+		if strings.EqualFold(answer, "none") {
+			return nil
+		}
+		hosts, err := authority.CleanHosts(founders.Words(answer))
+		if err == nil {
+			f.authority, err = a.NewAuthority(f.name, hosts)
+		}
 		return err
 	})
 }
