@@ -4,7 +4,7 @@
 #   docker compose run --rm init         # once: create the cluster file
 #   docker compose up -d                 # `docker compose --profile five up -d` adds two nodes
 #
-# If the cluster file is a week old, nodes with empty volumes wait: see docs/run/form.md.
+# If you give it a production cluster's file that is a week old, nodes with empty volumes wait: see docs/run/form.md.
 #
 # To run a command, use the service cli. With `docker compose exec`, the command would share a node's memory.
 #

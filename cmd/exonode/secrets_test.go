@@ -38,7 +38,7 @@ func findSecrets(ts *testscript.TestScript, neg bool, args []string) {
 	var secrets [][]byte
 	for _, arg := range args {
 		ts.Check(filepath.WalkDir(ts.MkAbs(arg), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || d.Name() == ".gitignore" {
+			if err != nil || d.IsDir() || d.Name() == ".gitignore" || d.Name() == cli.AuthorityFile {
 				return err
 			}
 			held[path] = true

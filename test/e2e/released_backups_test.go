@@ -33,7 +33,7 @@ func TestUpgradeFromReleaseWithFollowingBackups(t *testing.T) {
 	level.Nightly(t, "upgrades")
 	released := processes.Released(t)
 	programs := map[string]string{"n1": released, "n2": released, "n3": exonode}
-	c := startCluster(t, lab.Config{NodeBinary: func(n lab.Node) string { return programs[n.Name] }})
+	c := startCluster(t, lab.Config{Binary: released, NodeBinary: func(n lab.Node) string { return programs[n.Name] }})
 	store := filepath.Join(t.TempDir(), "store")
 	for _, writer := range []string{exonode, released, exonode} {
 		for _, name := range []string{"n1", "n3"} {

@@ -43,7 +43,8 @@ func startMixed(t *testing.T, setups map[string]setup) *mixed {
 func startBuilds(t *testing.T, old, next string, setups map[string]setup) *mixed {
 	m := &mixed{next: next, setups: setups}
 	m.cluster = startCluster(t, lab.Config{
-		Args: shortLogs, // nodes that were down catch up by manifests, also those of the other build
+		Binary: old,       // it writes the cluster file
+		Args:   shortLogs, // nodes that were down catch up by manifests, also those of the other build
 		NodeBinary: func(n lab.Node) string {
 			if m.setups[n.Name].next {
 				return next

@@ -20,7 +20,7 @@ var (
 	url    = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]+://`)
 	remote = regexp.MustCompile(`^([^/\\:\s]+@\w[\w.-]*|\w[\w.-]+|([^/\\:\s]+@)?\[[0-9A-Fa-f:]+\]):($|\S)`)
 	// clock matches a name whose first colon is part of a time, as in backup-10:30.bin.
-	clock = regexp.MustCompile(`^[^:]*\d:[0-5]\d($|\D)`)
+	clock = regexp.MustCompile(`^[^:\[]*\d:[0-5]\d($|[^\d/])`)
 	home  = regexp.MustCompile(`^~($|[/\\])`)
 	// A number, as in "Case #12", is no comment.
 	comment = regexp.MustCompile(`\s#($|\D)`)

@@ -28,6 +28,8 @@ func TestFind(t *testing.T) {
 		{"nas:~/backups", true, "another host"},
 		{"nas1:2026/backups", true, "another host"},
 		{"nas:backup-10:30.bin", true, "another host"},
+		{"[fd00:10::5]:/backups", true, "another host"},
+		{"user@10.0.0.5:22/backups", true, "another host"},
 		{"minio:9000/bucket", true, "another host"},
 		{"root@[fd00::7]:x", true, "another host"},
 		{"nas.example.com:/x", true, "another host"},

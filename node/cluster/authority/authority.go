@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -21,6 +22,8 @@ const (
 	skew = day
 	// MaxEarlier is the number of replaced authorities whose clients keep working. Java refuses longer chains.
 	MaxEarlier = 6
+	// namePrefix begins the common name of every authority.
+	namePrefix = "Exonode authority "
 )
 
 // ErrTooManyEarlier means that a further replacement would lock out the clients of the oldest authority. Once they
@@ -91,7 +94,7 @@ func (a *Authority) Replace(hosts []string, now time.Time) (*Authority, error) {
 func newTemplate(cluster string, now time.Time) *x509.Certificate {
 	return &x509.Certificate{
 		// Clients find an issuer by its name, so each authority needs another.
-		Subject:   pkix.Name{Organization: []string{cluster}, CommonName: "Exonode authority " + rand.Text()[:8]},
+		Subject:   pkix.Name{Organization: []string{cluster}, CommonName: namePrefix + rand.Text()[:8]},
 		NotBefore: now.Add(-skew),
 		NotAfter:  now.Add(lifetime),
 
@@ -162,4 +165,17 @@ func (a *Authority) Succeeds(trusted *x509.Certificate, now time.Time) bool {
 // WithoutEarlier returns the authority without those that it has replaced. Their clients don't work with the result.
 func (a *Authority) WithoutEarlier() *Authority {
 	return &Authority{hosts: a.hosts, certificate: a.certificate, key: a.key}
+}
+
+// Misses reports whether a node's certificate is from a cluster's authority that is neither a, nor one that a has
+// replaced. a may be nil.
+func (a *Authority) Misses(leaf *x509.Certificate) bool {
+	if !strings.HasPrefix(leaf.Issuer.CommonName, namePrefix) {
+		return false
+	}
+	if a == nil {
+		return true
+	}
+	signed := func(r replaced) bool { return leaf.CheckSignatureFrom(r.certificate) == nil }
+	return leaf.CheckSignatureFrom(a.certificate) != nil && !slices.ContainsFunc(a.earlier, signed)
 }

@@ -52,7 +52,9 @@ stop client TERM
 export EXONODE_TLS_CA=ca.crt
 exonode list --workspace system --kind boot.config -o json | grep 'added authority.*ledger.example.com' >/dev/null
 
-# A stale file is refused, both by a running node and at a start.
+# A stale file is refused: by a rotation of the secret, by a running node, and at a start.
+if exonode cluster rotate-secret --cluster cluster.json --out sibling.json 2>"$OUT"; then die "the authority has forked"; fi
+says 'cluster.json is out of date'
 install -m 600 cluster.json /etc/netns/host3/exonode/cluster.json
 await host3 "doesn't follow the one in use"
 curl -fsS --cacert ca.crt https://host3:7482/livez

@@ -53,7 +53,7 @@ var noFiles = []fileSort{sortDataDir, sortReport, sortLog, sortSeries, sortState
 // flag, or a command with an argument as its usage line names it.
 var accepted = map[string][]fileSort{
 	"--trust": {sortTrust}, "--witnesses": {sortTrust}, "--witness-logs": {sortTrust},
-	"--policy": {sortPolicy}, "--cluster": {sortCluster}, "--token-file": {sortToken},
+	"--policy": {sortPolicy}, "--cluster": {sortCluster}, "--authority-from": {sortCluster}, "--token-file": {sortToken},
 	"--key-file": {sortKey}, "--sign": {sortKey}, "--client-key": {sortKey}, "--tls-key": {sortKey},
 	"--tls-ca": {sortCertificate}, "--tls-cert": {sortCertificate}, "--client-cert": {sortCertificate},
 	"--checkpoint": {sortCheckpoint}, "cluster recover --checkpoint": {sortCheckpoint, sortReceipt},

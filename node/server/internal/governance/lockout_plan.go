@@ -54,7 +54,19 @@ func readsPayload(r *gates.Request) bool {
 // plan returns the principal's access, in the order in which to end it. The suspension comes first, since it stops
 // the principal at once. Requests come next, so that none takes effect behind the rest.
 func (l *lockOut) plan() []access {
-	return slices.Concat(l.suspension(), l.requests(), l.tokens(), l.keys(), l.roles(), l.unstoppedSignIn())
+	return slices.Concat(l.suspension(), l.requests(), l.tokens(), l.keys(), l.roles(), l.unstoppedSignIn(), l.orphanedPermits())
+}
+
+// orphanedPermits returns the open permits of a principal whom no judge can suspend any more. Only a suspension ends them.
+func (l *lockOut) orphanedPermits() (all []access) {
+	for _, p := range l.state.Permits() {
+		if p.Principal == l.principal && p.Expires > l.now.UnixNano() && !l.known() {
+			name := fmt.Sprint("permit ", p.Sequence)
+			why := fmt.Sprintf("it expires at %s; to end it sooner, grant %s the role reader, and ask a judge to repeat the lock-out", instant(p.Expires), l.principal)
+			all = append(all, access{key: name, what: name + " for " + p.Kind, why: why})
+		}
+	}
+	return all
 }
 
 func (l *lockOut) callerIs(role gates.Role) bool { return l.state.Holds(l.caller, role, "", "", "") }
@@ -306,7 +318,8 @@ func (l *lockOut) notes() (notes []string) {
 		}
 	}
 	if issued != nil {
-		notes = append(notes, fmt.Sprintf("%s may have copies of the tokens that they issued: %s. Replace each with `exonode token replace ID --out FILE`.",
+		notes = append(notes, fmt.Sprintf("%s may have copies of the tokens that they issued: %s. Replace each with `exonode token replace ID --out FILE`, "+
+			"and run `exonode token revoke ID` as soon as its program has switched.",
 			l.principal, wording.Names(issued)))
 	}
 	if _, suspended := l.suspended(); suspended && l.signsIn() {

@@ -60,6 +60,11 @@ func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out s
 	if err != nil {
 		return err
 	}
+	if _, err := os.Stat(out); err != nil { // or else this is a repeat, and the hosts may have that file by now
+		if err := checkServedAuthority(ctx, a, c, current, file); err != nil {
+			return err
+		}
+	}
 	// The file is on disk before any node uses its secret.
 	next, created, err := nextClusterFile(a, current, out, switched)
 	if errors.Is(err, authority.ErrTooManyEarlier) {

@@ -36,6 +36,9 @@ func listRequestsCommand(a *cli.App) *cobra.Command {
 			return cli.ShowTable(&a.Printer, all, []string{"REQUEST", "KIND", "SUBJECT", "BY", "EXPIRES", "STATE", "SUMMARY"}, func(r client.Request) []string {
 				shown := named(ctx, c, r)
 				_, kind, subject := operationOf(shown)
+				if with := asked(&r).Named(); len(with) > 0 {
+					shown.Summary = strings.TrimSpace(fmt.Sprintf("%s (deciding it also decides %v)", shown.Summary, with))
+				}
 				return []string{fmt.Sprint(r.Sequence), kind, cli.OrDash(subject), r.Actor, r.Expires.Format(time.RFC3339), cli.RequestState(&r), cli.OrDash(shown.Summary)}
 			})
 		}),

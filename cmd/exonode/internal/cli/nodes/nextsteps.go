@@ -62,15 +62,14 @@ func (s steps) startOnHosts(clusterFile string, hosts []string) string {
 	hosts = slices.DeleteFunc(hosts, func(host string) bool { return strings.ContainsAny(host, "*/:") })
 	discovery := "--mdns"
 	unlessMulticast := ""
-	if len(hosts) >= 3 {
-		hosts = hosts[:3]
+	if len(hosts) == 3 { // among more, any one may be a load balancer
 		discovery = "--seeds " + strings.Join(hosts, ",")
 	} else {
 		hosts = []string{"HOST1", "HOST2", "HOST3"}
 		unlessMulticast = ". If your network has no multicast, replace --mdns with\n--seeds HOST1,HOST2,HOST3"
 		s.Printf(`
-Below, HOST1, HOST2 and HOST3 stand for the private IP addresses of three hosts. Their
-certificates cover other addresses and names only if init has them, as in --hosts a,b,c.
+Below, HOST1, HOST2 and HOST3 stand for three hosts. Their certificates cover private IP
+addresses. They cover names only if init has them, as in --hosts a,b,c.
 `)
 	}
 	s.Printf(`
@@ -134,7 +133,7 @@ func (s steps) curl(principal, kind string) string {
 	if principal != "" {
 		text += ` -H "Authorization: Bearer $(cat ` + s.file(principal+".token") + `)"`
 	}
-	return text + " " + url + "/v1/events --json " + cli.Quoted([]string{`{"kind":"` + kind + `","id":"1","data":` + sampleData + `}`})
+	return text + " " + url + "/v1/events -d " + cli.Quoted([]string{`{"kind":"` + kind + `","id":"1","data":` + sampleData + `}`})
 }
 
 // first returns the first principal that has a role and a token, or "".

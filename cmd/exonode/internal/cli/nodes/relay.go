@@ -48,7 +48,7 @@ relay queues events until the token appears.`,
 		Example: `  exonode relay --data-dir /var/lib/exonode-relay --listen unix:/run/exonode.sock
   exonode submit --addr unix:/run/exonode.sock --kind order.placed --data @order.json
   exonode submit --addr unix:/run/exonode.sock --file /var/lib/exonode-relay/dead.jsonl
-  curl --unix-socket /run/exonode.sock http://relay/v1/events --json '{"kind":"order.placed","id":"1"}'`,
+  curl --unix-socket /run/exonode.sock http://relay/v1/events -d '{"kind":"order.placed","id":"1"}'`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log, err := NewLogger(a.Stderr, level, format)

@@ -5,6 +5,8 @@ package credential
 import (
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base32"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -22,6 +24,28 @@ type Token struct{ ID, secret string }
 func NewToken() Token {
 	// At least 50 and 256 random bits. The id only has to be unique.
 	return Token{ID: strings.ToLower(rand.Text()[:10]), secret: strings.ToLower(rand.Text() + rand.Text())}
+}
+
+// successorMark begins the ID of a token that replaces another. No random ID has this digit.
+const successorMark = "8"
+
+// successorPrefix returns the beginning of the IDs of a token's successors.
+func successorPrefix(oldID string) string {
+	sum := sha256.Sum256([]byte(oldID))
+	return successorMark + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:3])
+}
+
+// NewSuccessor returns a random token whose ID shows which token it replaces.
+func NewSuccessor(oldID string) Token {
+	t := NewToken()
+	prefix := successorPrefix(oldID)
+	t.ID = prefix + t.ID[len(prefix):]
+	return t
+}
+
+// SucceedsAnother reports whether a token's ID is from NewSuccessor, for another token than the one with oldID.
+func SucceedsAnother(id, oldID string) bool {
+	return strings.HasPrefix(id, successorMark) && !strings.HasPrefix(id, successorPrefix(oldID))
 }
 
 // Text returns the token as callers send it.

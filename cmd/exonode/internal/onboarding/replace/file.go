@@ -14,7 +14,7 @@ import (
 )
 
 // ErrOtherContent means that the file has something that a replacement must not overwrite. Name another file.
-var ErrOtherContent = errors.New("has neither the old token nor a newer, valid one of the same principal")
+var ErrOtherContent = errors.New("has neither the old token nor a newer, valid one that can succeed it")
 
 // tokenFile is the content of a program's file. Its token is zero if the file is missing or blank.
 type tokenFile struct {

@@ -93,6 +93,8 @@ func (r *Replacement) begin(ctx context.Context, c *client.Client) error {
 		return nil
 	case old.ID == "":
 		return unknownToken(all, r.cfg.ID)
+	case hasSuccessor && credential.SucceedsAnother(file.token.ID, old.ID): // its use says nothing about this token's program
+		return fmt.Errorf("%s %w", r.cfg.File, ErrOtherContent)
 	case hasSuccessor:
 		r.sawOld = true
 		return nil
@@ -168,7 +170,7 @@ func (r *Replacement) request(ctx context.Context, c *client.Client, old token) 
 	if err != nil {
 		return err
 	}
-	d := &draft{token: credential.NewToken(), principal: old.principal}
+	d := &draft{token: credential.NewSuccessor(old.ID), principal: old.principal}
 	if err := r.note(d); err != nil {
 		return err
 	}

@@ -134,8 +134,14 @@ export function showRequest(pane, sequence, signal) {
  * @param {v1.Request} request @param {AbortSignal} signal
  */
 async function describeIncluded({ includes = [] }, signal) {
+	/** @param {unknown} error The caller may decide a token, but not see its roles. */
+	const unlessHidden = (error) => {
+		if (Object(error).code !== "not_found") throw error;
+		return [];
+	};
+	const describing = includes.map((sequence) => rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal).catch(unlessHidden));
 	/** @type {v1.Description[]} */
-	const all = await Promise.all(includes.map((sequence) => rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal)));
+	const all = (await Promise.all(describing)).flat();
 	return all.filter((d) => d.event && !d.ending && digest(session.me?.chainId ?? "", d.epoch ?? "0", d.event) === d.request.digest);
 }
 
