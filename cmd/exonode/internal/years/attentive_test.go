@@ -2,6 +2,10 @@ package years
 
 import "fmt"
 
+// codeDiskLow isn't part of the story. A node forecasts by its disk's last minutes, in which years pass here, and
+// other stories write to the same disk. The part growth checks the ledger's own size.
+const codeDiskLow = "disk_low"
+
 // attentive reads the status once a week, and does only what it advises. Any harm fails the story.
 type attentive struct {
 	idle
@@ -30,7 +34,7 @@ func (a *attentive) readCalmStatus() (st status) {
 	await("a problem to pass", func() error {
 		st = a.readStatus()
 		for _, p := range st.Health.Problems {
-			if p.Code != codeRunningOut {
+			if p.Code != codeRunningOut && p.Code != codeDiskLow {
 				return fmt.Errorf("%s: %s\n%s", p.Code, p.Problem, p.Remedy)
 			}
 		}
