@@ -39,6 +39,8 @@ var notInWaitingScript = map[string][]string{
 		"cluster transfer", "debug", "key register", "key revoke", "key vouch", "login", "logout", "principal restore",
 		"principal suspend", "request approve", "request reject", "request withdraw", "review close",
 	},
+	"a repeat continues the first run, so allaccess.txtar and tokenreplace.txtar check it": {"principal lock-out", "token replace"},
+
 	"it prepares a node, which asks for itself":                                     {"cluster join"},
 	"it waits until the request is decided":                                         {"exec"},
 	"it keeps sending events":                                                       {"anchor", "bench", "chaos run", "relay"},
