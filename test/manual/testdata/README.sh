@@ -19,7 +19,9 @@ for host in host1 host2 host3; do
 done
 eventually run 'exonode status'
 says 'It keeps working if a node fails'
-says 'sealed'
+says '"sequence":'
+run 'exonode backup'
+says verified
 if curl -fsS https://host2:7482/livez; then die "curl needs no authority"; fi
 
 # Each client accepts the nodes' certificates, by name and by address. The command has the Go client.

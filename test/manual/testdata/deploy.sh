@@ -11,7 +11,7 @@ done
 eventually run 'export EXONODE_ADDR'
 run 'export EXONODE_ADDR'
 run 'curl'
-says sealed
+says '"sequence":'
 
 start host4 '--seeds host1'
 eventually voters 4
