@@ -139,7 +139,9 @@ async function describeIncluded({ includes = [] }, signal) {
 		if (Object(error).code !== "not_found") throw error;
 		return [];
 	};
-	const describing = includes.map((sequence) => rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal).catch(unlessHidden));
+	const describing = includes.map((sequence) =>
+		rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal).catch(unlessHidden),
+	);
 	/** @type {v1.Description[]} */
 	const all = (await Promise.all(describing)).flat();
 	return all.filter((d) => d.event && !d.ending && digest(session.me?.chainId ?? "", d.epoch ?? "0", d.event) === d.request.digest);
