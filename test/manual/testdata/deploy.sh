@@ -6,7 +6,7 @@ equip 4
 pick 'exonode check'
 on host1 bash -c "$text" >"$OUT" 2>&1 || [ $? = 4 ] || die "$(<"$OUT")"
 for host in host1 host2 host3; do
-	start $host '--bootstrap-expect 3 --mdns'
+	start $host 'serve --cluster /etc/exonode/cluster.json --data-dir /var/lib/exonode --bootstrap-expect 3'
 done
 eventually run 'export EXONODE_ADDR'
 run 'export EXONODE_ADDR'

@@ -5,7 +5,11 @@ approves() {
 	answer 'bob 57' y
 }
 # asks TEXT runs a block that asks for confirmation, and ends with a request.
-asks() { answer "$1" y || says 'approval'; }
+asks() {
+	local status=0
+	answer "$1" y || status=$?
+	[ $status = 6 ] || die "the status is $status, want 6"
+}
 # left IDS checks which of the imported records still have their payloads.
 left() { [ "$(exonode list --kind 'clinic.*' --where 'has(data.note)' -o json | jq -r .id | sort | xargs)" = "$1" ]; }
 
