@@ -33,6 +33,7 @@ func TestArchive(t *testing.T) {
 	c.start(leader)
 	load.progress(300) // Raft's log loses its beginning
 	load.stop()
+	c.outgrow("later", kept) // a busy node may have closed that entry's segment only during the first round
 	for _, name := range c.running() {
 		c.awaitEviction(name, kept)
 	}
