@@ -131,7 +131,7 @@ func plainEvent(members []member) (chain.Event, error) {
 		case "priority":
 			err = decodeMember(m, &ev.Priority, "0 or 1")
 		case "causes":
-			err = decodeMember(m, &ev.Causes, "an array of sequences")
+			ev.Causes, err = decodeCauses(m)
 		case "time":
 			at = new(string)
 			err = text(m, at)
@@ -326,6 +326,22 @@ func decodeMember(m member, into any, want string) error {
 		return badMember(m, "want "+want)
 	}
 	return nil
+}
+
+// decodeCauses refuses a null among the sequences, which package json would turn into entry 0.
+func decodeCauses(m member) (causes []uint64, _ error) {
+	const want = "an array of sequences"
+	var given []*uint64
+	if err := decodeMember(m, &given, want); err != nil {
+		return nil, err
+	}
+	for _, sequence := range given {
+		if sequence == nil {
+			return nil, badMember(m, "want "+want)
+		}
+		causes = append(causes, *sequence)
+	}
+	return causes, nil
 }
 
 func badMember(m member, problem string) error {

@@ -1652,7 +1652,7 @@ components:
     Mapping:
       name: X-Exonode-Mapping
       in: header
-      description: A hook of this node, or a built-in mapping such as `cloudtrail`, whose settings apply to the records.
+      description: A hook of this node, or a built-in mapping such as `cloudtrail`, whose settings apply to the records. Plain events take none.
       schema: {type: string}
     Canonical: {name: canonical, in: query, allowEmptyValue: true, description: The body is a policy's canonical form instead of a file., schema: {type: boolean}}
     IfNoneMatch: {name: If-None-Match, in: header, description: The `ETag` of an earlier response., schema: {type: string}}
@@ -3062,7 +3062,7 @@ components:
       type: object
       properties:
         node_id: {$ref: '#/components/schemas/NodeId'}
-        node_ids: {type: array, minItems: 1, description: "Several members, instead of `node_id`.", items: {$ref: '#/components/schemas/NodeId'}}
+        node_ids: {type: [array, "null"], minItems: 1, description: "Several members, instead of `node_id`.", items: {$ref: '#/components/schemas/NodeId'}}
       additionalProperties: false
     NodeKeyResponse:
       type: object

@@ -21,6 +21,8 @@ REFUSALS = [
     ("POST /v1/erasure.*", "set either selection or sequences|reason is required|rest_of takes no"),
     ("POST /v1/(events|logs)", "workspace: "),  # the request's default, if an event uses it
     ("POST /v1/events", "both data and data_base64 are set"),
+    ("POST /v1/events", "without ce- headers and without a mapping"),
+    ("POST /v1/node-key", "and omit node_id"),
     ("POST /v1/policy/.*", "leave out the parameter canonical"),
     # Texts with a grammar of their own
     ("(GET|POST) /v1/(entries|histogram|extract)", '"field":"(where|page_token|kind|person)"|between the years 1678 and 2262'),
@@ -28,6 +30,7 @@ REFUSALS = [
     ("(GET|POST) /v1/extract", "(with the filter [a-z_]+|of sequences|without a workspace|workspace system|begun, so it) can't be proven complete"),
     ("POST /v1/erasure.*", "query parameter .* is (unknown|empty)|neither a text nor a number"),  # the names in a selection
     ("POST /v1/erasure.*", "cannot unmarshal number"),  # such as 5.0
+    ("POST /v1/events", "schema_version: want a whole number"),  # likewise
     ("GET /v1/(calls|sessions)", "the page token is malformed"),
     ("POST /v1/events", '"field":"(effect|causes)"'),
     ("POST /v1/events", '"field":"(kind|actor|time|data|data_base64|content_type|data_schema|traceparent|extensions[^"]*)"'),  # plain events
