@@ -26,6 +26,9 @@ exempt:
 - in: ./client/... ./cmd/exonode/internal/cli/... ./internal/files/outfile ./cmd/exonode/internal/preflight ./bridge/relay/...
   effect: file
   reason: files that a command's user names, and copies of what is in the chain
+- in: ./cmd/exonode/internal/openruns ./cmd/exonode/internal/verified
+  effect: file
+  reason: what a command remembers on its user's machine, such as an unfinished submission or the last verified log
 - in: ./cmd/exonode/internal/nodeuser
   effect: file
   reason: gives the node's user the files that a command has just written
