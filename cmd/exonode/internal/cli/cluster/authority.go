@@ -121,7 +121,8 @@ func rotateAuthority(a *cli.App, file, out string, hosts []string, switched bool
 			p.Printf("Replace %s with it, here and on every host; no restart is needed.\n%s\n", file, afterNewAuthority(out))
 			return
 		}
-		p.Printf("1. Give clients the authority's certificate, which this command writes:\n     %s\n", printAuthority(out))
+		p.Printf("1. Add the authority's certificate to each client's file for --tls-ca, beside any that it has:\n     %s >> %s\n",
+			cli.Quoted([]string{"exonode", "cluster", "authority", "--cluster", out}), cli.AuthorityFile)
 		p.Printf("2. Replace %s with the new file, here and on every host. Upgrade the nodes first, since 0.5.0 can't read it.\n", file)
 		p.Printf("3. Restart one node at a time, with --api-listen :7482, and without --tls-cert, --tls-key and --api-insecure.\n")
 	})

@@ -134,7 +134,8 @@ func (f *restoredFile) advise(p *cli.Page, first datadir.Restored) {
 		p.Printf("\n%s\n", afterNewAuthority(f.Path))
 	} else if f.Created {
 		p.Printf("\nThe new file also has a new certificate authority. If your nodes issue their own certificates from it,\n"+
-			"clients need its %s:\n  %s\nTo let it vouch for your hosts' names, first run `exonode cluster rotate-authority --hosts`.\n", cli.AuthorityFile, printAuthority(f.Path))
+			"clients need its %s:\n  %s\nIt covers private addresses. If clients use other names, use the file that this writes instead:\n  %s --hosts HOST,HOST\n",
+			cli.AuthorityFile, printAuthority(f.Path), cli.Quoted([]string{"exonode", "cluster", "rotate-authority", "--cluster", f.Path}))
 	}
 	if f.Unchecked {
 		p.Printf("\nWarning: an earlier release rotated the secret, and did not record which one it retired.\nNodes can't refuse that one. If in doubt, use a cluster file with a new secret.\n")
