@@ -232,6 +232,7 @@ func openBackgroundParts(p clusterParts, consoleURL func() string) backgroundPar
 		net:         p.net,
 		pipeline:    p.pipeline,
 		tokens:      p.tokens,
+		reader:      p.reader,
 		checkpoints: p.notary.checkpoints,
 	}).init()
 	sender := openWebhook(p.eventParts, upkeep, consoleURL)

@@ -26,6 +26,7 @@ type upkeep struct {
 	net         *network
 	pipeline    *pipeline.Pipeline
 	tokens      *tokens
+	reader      *reader
 	checkpoints *checkpoints.Service
 
 	undelivered *undelivered.Tracker
@@ -75,7 +76,14 @@ func (u *upkeep) lists(ctx context.Context) *nodeapi.Upkeep {
 	defer cancel()
 	in := u.input(ctx, view.Gates())
 	in.Nodes = u.nodes()
-	return &nodeapi.Upkeep{RunningOut: runout.List(in), Undelivered: u.undelivered.Reports()}
+	lists := &nodeapi.Upkeep{RunningOut: runout.List(in), Undelivered: u.undelivered.Reports()}
+	for i := range lists.Undelivered {
+		report := &lists.Undelivered[i]
+		if at := u.acceptedSince(ctx, report); !at.IsZero() {
+			report.Mend(at)
+		}
+	}
+	return lists
 }
 
 // input returns what the node knows of the people of a state. ctx limits the wait for old entries.

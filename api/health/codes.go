@@ -129,14 +129,13 @@ const (
 
 // Only the alerts in deploy/monitoring have these codes, since they need a history of metrics.
 const (
-	CodeLeaderFlapping      Code = "leader_flapping"
-	CodeSlowCommits         Code = "slow_commits"
-	CodeSlowDisk            Code = "slow_disk"
-	CodeLedgerReplaced      Code = "ledger_replaced"
-	CodeChainShrunk         Code = "chain_shrunk"
-	CodeScrubOverdue        Code = "scrub_overdue"
-	CodeCertificateExpiring Code = "certificate_expiring"
-	CodeMixedBuilds         Code = "mixed_builds"
+	CodeLeaderFlapping Code = "leader_flapping"
+	CodeSlowCommits    Code = "slow_commits"
+	CodeSlowDisk       Code = "slow_disk"
+	CodeLedgerReplaced Code = "ledger_replaced"
+	CodeChainShrunk    Code = "chain_shrunk"
+	CodeScrubOverdue   Code = "scrub_overdue"
+	CodeMixedBuilds    Code = "mixed_builds"
 )
 
 // Codes returns all codes.
@@ -160,6 +159,6 @@ func Codes() []Code {
 		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused, CodePolicyGap,
 		CodeEventsRefused, CodeEventsSlowed, CodeRunningOut,
 		CodeLeaderFlapping, CodeSlowCommits, CodeSlowDisk, CodeLedgerReplaced, CodeChainShrunk,
-		CodeScrubOverdue, CodeCertificateExpiring, CodeMixedBuilds,
+		CodeScrubOverdue, CodeMixedBuilds,
 	}
 }

@@ -77,6 +77,8 @@ type Report struct {
 	// contact with it. It is empty if no node answered.
 	View     string    `json:"view,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
+	// Items has one entry per cause of the problems, in the order in which to deal with them.
+	Items []Item `json:"items,omitempty"`
 	// Limited is set if the caller's roles are limited. State is then Available or Down, and Problems is empty.
 	Limited bool `json:"limited,omitempty"`
 }
@@ -95,7 +97,9 @@ func Judge(answers []Answer) Report {
 	r.Survives = 0
 	r.Summary = fmt.Sprintf("The addresses reach %d clusters, which have separate chains.", len(clusters))
 	if !r.Limited {
-		r.Problems = slices.Insert(r.Problems, 0, severalClusters(clusters))
+		several := severalClusters(clusters)
+		r.Problems = slices.Insert(r.Problems, 0, several)
+		r.Items = slices.Insert(r.Items, 0, Item{Problem: several, Count: 1})
 	}
 	return r
 }
@@ -113,6 +117,9 @@ func judge(answers []Answer) Report {
 		}
 	}
 	r.Problems = secondClusterFirst(r.Problems)
+	if !r.Limited {
+		r.Items = items(c, r.Problems)
+	}
 	if c.leader != nil {
 		r.Survives = max(c.current-quorum(c.voters), 0)
 	} else {
@@ -131,13 +138,26 @@ func judge(answers []Answer) Report {
 	}
 	r.Summary = r.summary(c)
 	// Any other notice says that something is going wrong, and must not stand below the word "healthy".
-	if r.State == Healthy && len(r.Problems) > len(setupNotices(c)) {
+	if r.State == Healthy && len(r.Problems) > len(setupNotices(c))+r.past() {
 		r.Summary = "The cluster works, but see the notices below. It stops if a node fails."
 		if r.Survives > 0 {
 			r.Summary = fmt.Sprintf("The cluster works, but see the notices below. It keeps working if %s.", fail(r.Survives))
 		}
 	}
+	if refused := refusedNow(c); len(refused) > 0 && r.State != Down && !r.Limited {
+		r.Summary += fmt.Sprintf(" It is refusing events from %s.", list(refused, mostNamed))
+	}
 	return r
+}
+
+// past counts the problems that are over.
+func (r *Report) past() (count int) {
+	for _, item := range r.Items {
+		if item.Past {
+			count += item.Count
+		}
+	}
+	return count
 }
 
 // setupNotices returns the problems that describe how the cluster was set up, or how the caller reaches it.

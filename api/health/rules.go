@@ -116,8 +116,7 @@ func missing(c *cluster) (out []Problem) {
 		case c.leader == nil:
 			p.Code = CodeQuorumLost
 			p.Severity = Failure
-			p.Remedy += "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover --data-dir DIR`): see docs/repair/recover.md."
-			p.Remedy += c.takeoverRemedy()
+			p.Remedy += c.lostQuorumRemedy()
 		case next == nil && c.blockingLoss() != nil:
 			p.Remedy += "Keep its data directory, since no new node can replace it."
 		case next == nil && c.joinObstacle() != "":

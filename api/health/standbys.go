@@ -58,10 +58,17 @@ func (c *cluster) standbyInPlaceOf(lost *node) *node {
 	return nil
 }
 
-// takeoverRemedy returns a sentence to append to the advice for a lost quorum, or "" if there is no standby.
-func (c *cluster) takeoverRemedy() string {
-	if !slices.ContainsFunc(c.nodes, (*node).GetStandby) {
-		return ""
+// lostQuorumRemedy says what to do if the absent voters won't return. Only a voter that still runs is known to have its disk.
+func (c *cluster) lostQuorumRemedy() string {
+	const (
+		recovery = "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover --data-dir DIR`): see docs/repair/recover.md."
+		takeover = "If the whole site is lost, fence it, and let the standby take over: see docs/run/lose-a-site.md."
+	)
+	switch {
+	case !slices.ContainsFunc(c.nodes, (*node).GetStandby):
+		return recovery
+	case c.running == 0:
+		return takeover
 	}
-	return " If the whole site is lost, fence it, and let the standby take over: see docs/run/lose-a-site.md."
+	return recovery + " " + takeover
 }

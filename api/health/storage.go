@@ -13,9 +13,9 @@ import (
 
 const (
 	// A disk is about to fill if it has less than fullBytes or fullWithin left. Raft's log alone
-	// takes 16 MiB at a time.
+	// takes 16 MiB at a time, and a disk that fills overnight must not wait for a weekly look.
 	fullBytes  = 64 << 20
-	fullWithin = time.Hour
+	fullWithin = 24 * time.Hour
 	// A disk is low if it has less than lowWithin left, or less than both lowBytes and a quarter of its size.
 	lowBytes  = 1 << 30
 	lowWithin = 14 * 24 * time.Hour

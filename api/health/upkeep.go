@@ -6,9 +6,6 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
 
-// mostListed limits the problems from each list of exonodev1.Upkeep. One more problem counts the rest.
-const mostListed = 50
-
 // Upkeep returns what runs out, and which events weren't delivered, according to the node with the best view that reports
 // it. It returns nil if no node does. If the answers come from several clusters, it uses the first that [Split] returns.
 func Upkeep(answers []Answer) *exonodev1.Upkeep { return assemble(Split(answers)[0]).upkeep() }
@@ -26,25 +23,33 @@ func (c *cluster) upkeep() *exonodev1.Upkeep {
 // runningOut reports credentials, people and limits that run out.
 func runningOut(c *cluster) (out []Problem) {
 	for _, item := range c.upkeep().GetRunningOut() {
-		p := Problem{CodeRunningOut, Notice, item.GetNode(), item.GetProblem(), item.GetRemedy()}
-		if item.GetWarning() {
-			p.Severity = Warning
-		}
-		out = append(out, p)
+		out = append(out, runningOutProblem(item))
 	}
-	return shortened(out, "running_out")
+	return out
+}
+
+func runningOutProblem(item *exonodev1.RunningOut) Problem {
+	p := Problem{CodeRunningOut, Notice, item.GetNode(), item.GetProblem(), item.GetRemedy()}
+	if item.GetWarning() {
+		p.Severity = Warning
+	}
+	return p
 }
 
 // undelivered reports senders whose events were refused or slowed down. One forgotten job must not make the cluster degraded.
 func undelivered(c *cluster) (out []Problem) {
 	for _, u := range c.upkeep().GetUndelivered() {
-		p := Problem{CodeEventsRefused, Notice, "", u.GetProblem(), u.GetRemedy()}
-		if u.GetSlowed() {
-			p.Code = CodeEventsSlowed
-		}
-		out = append(out, p)
+		out = append(out, undeliveredProblem(u))
 	}
-	return shortened(out, "undelivered")
+	return out
+}
+
+func undeliveredProblem(u *exonodev1.Undelivered) Problem {
+	p := Problem{CodeEventsRefused, Notice, "", u.GetProblem(), u.GetRemedy()}
+	if u.GetSlowed() {
+		p.Code = CodeEventsSlowed
+	}
+	return p
 }
 
 // policyGaps reports the items of the policy that don't do what they say. An upgrade alone must not make a cluster degraded.
@@ -69,17 +74,4 @@ func keeping(c *cluster) (out []Problem) {
 		out = append(out, Problem{Code(k.GetCode()), severity, "", text, k.GetRemedy()})
 	}
 	return out
-}
-
-// shortened returns the first problems of a list that has a name in the JSON of `exonode status`.
-func shortened(all []Problem, name string) []Problem {
-	if len(all) <= mostListed+1 {
-		return all
-	}
-	next := all[mostListed]
-	rest := Problem{
-		next.Code, next.Severity, "", fmt.Sprintf("there are %d more like these", len(all)-mostListed),
-		fmt.Sprintf("`exonode status -o json` lists all of them under %s.", name),
-	}
-	return append(all[:mostListed], rest)
 }

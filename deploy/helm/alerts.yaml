@@ -281,14 +281,6 @@ groups:
           summary: The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}.
           description: Set up time synchronisation. A node that is 10 s off does not lead.
 
-      - alert: ExonodeCertificateExpiring # lower the limit if your certificates are renewed later than this
-        expr: exonode_certificate_expiry_time_seconds{job="exonode"} - time() < 14 * 86400
-        for: 10m
-        labels: {severity: warning, code: certificate_expiring}
-        annotations:
-          summary: The API certificate of {{ $labels.instance }} expires within 14 days, or has expired.
-          description: Renew the files of --tls-cert and --tls-key. The node reloads them. Without those flags, run `exonode cluster rotate-authority`.
-
       - alert: ExonodeRunningOut
         expr: max by (job, what, level) (exonode_running_out{job="exonode"}) > 0
         for: 2m

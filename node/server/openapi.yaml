@@ -2961,6 +2961,7 @@ components:
         survives_failures: {type: integer, description: How many more voters can fail before the cluster stops.}
         view: {type: string, description: The ID of the node with the best view of the cluster.}
         problems: {type: array, items: {$ref: '#/components/schemas/HealthProblem'}}
+        items: {type: array, description: "One item per cause of the problems, in the order in which to deal with them.", items: {$ref: '#/components/schemas/HealthItem'}}
         limited: {type: boolean, description: "All of the caller's roles have a scope. The state is available or down, and no problems are listed."}
         nodes: {type: array, items: {$ref: '#/components/schemas/NodeHealth'}}
     HealthProblem:
@@ -2972,6 +2973,18 @@ components:
         node: {type: string, description: Absent if the problem concerns the whole cluster.}
         problem: {type: string}
         remedy: {type: string}
+    HealthItem:
+      type: object
+      required: [code, severity, problem, count]
+      properties:
+        code: {type: string, description: The code of its most serious problem.}
+        severity: {type: string, enum: [failure, warning, notice]}
+        node: {type: string}
+        problem: {type: string}
+        remedy: {type: string}
+        count: {type: integer, description: The number of problems that the item stands for.}
+        now: {type: boolean, description: A sender's events are being refused at this moment.}
+        past: {type: boolean, description: "It is over, and has no remedy."}
     StandbyLag:
       type: object
       description: What a standby lacked at most when the leader last checked.

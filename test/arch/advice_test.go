@@ -26,14 +26,13 @@ var withoutAdviceTest = map[health.Code]string{
 
 	"joining": "It needs no operator.",
 
-	"leader_flapping":      onlyAlert,
-	"slow_commits":         onlyAlert,
-	"slow_disk":            onlyAlert,
-	"ledger_replaced":      onlyAlert,
-	"chain_shrunk":         onlyAlert,
-	"scrub_overdue":        onlyAlert,
-	"certificate_expiring": onlyAlert,
-	"mixed_builds":         onlyAlert,
+	"leader_flapping": onlyAlert,
+	"slow_commits":    onlyAlert,
+	"slow_disk":       onlyAlert,
+	"ledger_replaced": onlyAlert,
+	"chain_shrunk":    onlyAlert,
+	"scrub_overdue":   onlyAlert,
+	"mixed_builds":    onlyAlert,
 }
 
 // codeNames returns the codes that package health declares, by the names of their constants.

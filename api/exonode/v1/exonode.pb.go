@@ -4384,8 +4384,12 @@ type Undelivered struct {
 	Last *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=last,proto3" json:"last,omitempty"`
 	// A sentence for people, without a full stop.
 	Problem string `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
-	// The advice, in whole sentences.
-	Remedy        string `protobuf:"bytes,10,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	// The advice, in whole sentences. It is empty once accepted is set.
+	Remedy string `protobuf:"bytes,10,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	// When the cluster first accepted such an event from the sender again, if it has done so since the last time.
+	Accepted *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// Set if the last time was within five minutes, and no such event has been accepted since.
+	Ongoing       bool `protobuf:"varint,12,opt,name=ongoing,proto3" json:"ongoing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4488,6 +4492,20 @@ func (x *Undelivered) GetRemedy() string {
 		return x.Remedy
 	}
 	return ""
+}
+
+func (x *Undelivered) GetAccepted() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Accepted
+	}
+	return nil
+}
+
+func (x *Undelivered) GetOngoing() bool {
+	if x != nil {
+		return x.Ongoing
+	}
+	return false
 }
 
 // OpenRecovery is a restore or a recovery whose review is open.
@@ -8418,7 +8436,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05limit\x18\b \x01(\x04R\x05limit\x12\x18\n" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12\x16\n" +
 	"\x06remedy\x18\n" +
-	" \x01(\tR\x06remedy\"\xb7\x02\n" +
+	" \x01(\tR\x06remedy\"\x89\x03\n" +
 	"\vUndelivered\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04hook\x18\x02 \x01(\tR\x04hook\x12\x16\n" +
@@ -8430,7 +8448,9 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04last\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12\x18\n" +
 	"\aproblem\x18\t \x01(\tR\aproblem\x12\x16\n" +
 	"\x06remedy\x18\n" +
-	" \x01(\tR\x06remedy\"|\n" +
+	" \x01(\tR\x06remedy\x126\n" +
+	"\baccepted\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\baccepted\x12\x18\n" +
+	"\aongoing\x18\f \x01(\bR\aongoing\"|\n" +
 	"\fOpenRecovery\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1b\n" +
 	"\treview_id\x18\x02 \x01(\tR\breviewId\x123\n" +
@@ -8953,104 +8973,105 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	104, // 69: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
 	104, // 70: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
 	104, // 71: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
-	104, // 72: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
-	105, // 73: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	105, // 74: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	53,  // 75: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
-	104, // 76: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
-	104, // 77: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	104, // 78: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	105, // 79: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	104, // 80: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	104, // 81: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	76,  // 82: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	104, // 83: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	104, // 84: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	104, // 85: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	105, // 86: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	63,  // 87: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	62,  // 88: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	58,  // 89: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	59,  // 90: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	104, // 91: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	60,  // 92: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	61,  // 93: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	64,  // 94: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	64,  // 95: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	64,  // 96: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	65,  // 97: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	66,  // 98: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	70,  // 99: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	69,  // 100: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 101: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	69,  // 102: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	105, // 103: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	104, // 104: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	102, // 105: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	103, // 106: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 107: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	105, // 108: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	57,  // 109: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	105, // 110: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	78,  // 111: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	77,  // 112: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	57,  // 113: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	93,  // 114: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	93,  // 115: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 116: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 117: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 118: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 119: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 120: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 121: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 122: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 123: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 124: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 125: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 126: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 127: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 128: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 129: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	79,  // 130: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	81,  // 131: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	83,  // 132: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	85,  // 133: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	87,  // 134: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	89,  // 135: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	91,  // 136: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	67,  // 137: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	94,  // 138: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	96,  // 139: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	98,  // 140: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 141: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 142: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 143: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 144: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 145: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 146: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 147: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 148: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 149: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 150: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 151: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 152: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 153: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	80,  // 154: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	82,  // 155: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	84,  // 156: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	86,  // 157: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	88,  // 158: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	90,  // 159: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	92,  // 160: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	68,  // 161: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	95,  // 162: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	97,  // 163: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	99,  // 164: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	141, // [141:165] is the sub-list for method output_type
-	117, // [117:141] is the sub-list for method input_type
-	117, // [117:117] is the sub-list for extension type_name
-	117, // [117:117] is the sub-list for extension extendee
-	0,   // [0:117] is the sub-list for field type_name
+	104, // 72: exonode.v1.Undelivered.accepted:type_name -> google.protobuf.Timestamp
+	104, // 73: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
+	105, // 74: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	105, // 75: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	53,  // 76: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
+	104, // 77: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
+	104, // 78: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	104, // 79: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	105, // 80: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	104, // 81: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	104, // 82: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	76,  // 83: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	104, // 84: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	104, // 85: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	104, // 86: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	105, // 87: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	63,  // 88: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	62,  // 89: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	58,  // 90: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	59,  // 91: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	104, // 92: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	60,  // 93: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	61,  // 94: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	64,  // 95: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	64,  // 96: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	64,  // 97: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	65,  // 98: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	66,  // 99: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	70,  // 100: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	69,  // 101: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 102: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	69,  // 103: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	105, // 104: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	104, // 105: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	102, // 106: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	103, // 107: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 108: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	105, // 109: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	57,  // 110: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	105, // 111: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	78,  // 112: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	77,  // 113: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	57,  // 114: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	93,  // 115: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	93,  // 116: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 117: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 118: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 119: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 120: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 121: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 122: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 123: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 124: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 125: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 126: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 127: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 128: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 129: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 130: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	79,  // 131: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	81,  // 132: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	83,  // 133: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	85,  // 134: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	87,  // 135: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	89,  // 136: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	91,  // 137: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	67,  // 138: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	94,  // 139: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	96,  // 140: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	98,  // 141: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 142: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 143: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 144: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 145: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 146: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 147: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 148: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 149: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 150: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 151: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 152: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 153: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 154: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	80,  // 155: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	82,  // 156: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	84,  // 157: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	86,  // 158: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	88,  // 159: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	90,  // 160: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	92,  // 161: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	68,  // 162: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	95,  // 163: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	97,  // 164: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	99,  // 165: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	142, // [142:166] is the sub-list for method output_type
+	118, // [118:142] is the sub-list for method input_type
+	118, // [118:118] is the sub-list for extension type_name
+	118, // [118:118] is the sub-list for extension extendee
+	0,   // [0:118] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }

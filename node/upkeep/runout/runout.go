@@ -25,11 +25,12 @@ const (
 	ClientCertificate Kind = "client_certificate"
 	Grant             Kind = "grant"
 	Limit             Kind = "limit"
+	Operation         Kind = "operation"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Administrators, Approvers, NodeCertificate, Token, ClientCertificate, Grant, Limit}
+	return []Kind{Administrators, Approvers, NodeCertificate, Token, ClientCertificate, Grant, Limit, Operation}
 }
 
 // Item is something that runs out, or has done so. Its message in exonode.proto explains the fields.
@@ -73,7 +74,7 @@ type Use struct {
 // List returns what needs attention now: warnings first, and then by kind and date.
 func List(in Input) []Item {
 	p := newPeople(&in)
-	items := slices.Concat(p.dueDuties(), authorityItems(&in), nodeItems(&in), p.dueCredentials(), p.dueGrants(), fullLimits(&in))
+	items := slices.Concat(p.dueDuties(), authorityItems(&in), nodeItems(&in), p.dueCredentials(), p.dueGrants(), fullLimits(&in), undoneOperations(&in))
 	rank := func(i Item) int {
 		if i.Warning {
 			return -1
@@ -95,6 +96,7 @@ var namelessProblems = map[Kind]string{
 	ClientCertificate: "a client certificate that is in use expires soon, or has expired",
 	Grant:             "a grant that is in use expires soon",
 	Limit:             "one of the cluster's limits is nearly reached",
+	Operation:         "an approved change to the cluster hasn't been carried out",
 }
 
 // Nameless returns the items for a caller who may not list principals: the first of each kind, without names.

@@ -104,7 +104,9 @@ type Report struct {
 	Refusal
 	First, Last time.Time
 	// Ongoing counts the events and requests of the bursts that haven't ended.
-	Ongoing         uint64
+	Ongoing uint64
+	// Accepted is when the cluster first took such an event again, after Last. It is zero if it hasn't.
+	Accepted        time.Time
 	Problem, Remedy string
 }
 

@@ -16,7 +16,7 @@ import (
 var texts = map[Reason]struct{ cause, remedy string }{
 	CredentialExpired: {
 		"its credential {token} has expired",
-		"Unless that is done, give it a new token (`exonode token issue {principal} --ttl DURATION --out FILE`), or have it sign in again. " +
+		"Give it a new token (`exonode token issue {principal} --ttl DURATION --out FILE`), or have it sign in again. " +
 			"If it should no longer send, revoke the old one (`exonode token revoke {token}`).",
 	},
 	HookToken: {
@@ -75,7 +75,15 @@ func (r *Report) describe(now time.Time) {
 	if r.Reason.Outcome() == Refused {
 		r.Remedy += " Then have the missing events sent again, unless the sender queues them, as a relay does."
 	}
-	r.Remedy += " This notice ends a week after the last time."
+	r.Remedy += " This notice ends once such an event is accepted, or a week after the last time."
+}
+
+// Mend notes that the cluster has accepted an event like the refused ones. What remains is history, without a remedy.
+func (r *Report) Mend(accepted time.Time) {
+	r.Accepted = accepted
+	r.Problem = fmt.Sprintf("the cluster accepts events from %s again; until %s, it %s %s (%s)",
+		r.sender(), r.Last.UTC().Format(time.RFC3339), r.verb(), r.count(), r.Reason)
+	r.Remedy = ""
 }
 
 func (r *Report) remedy() string {
@@ -139,10 +147,10 @@ func (r *Report) when(now time.Time) string {
 	return fmt.Sprintf("that counts all attempts since %s, and the last was %s", r.First.UTC().Format(time.RFC3339), last)
 }
 
-// Nameless returns the reports for a caller who may not list principals: the latest of each outcome, without names or counts.
+// Nameless returns the reports for a caller who may not list principals: the latest open one of each outcome, without names or counts.
 func Nameless(reports []Report) (out []Report) {
 	for _, r := range reports {
-		if slices.ContainsFunc(out, func(o Report) bool { return o.Reason.Outcome() == r.Reason.Outcome() }) {
+		if !r.Accepted.IsZero() || slices.ContainsFunc(out, func(o Report) bool { return o.Reason.Outcome() == r.Reason.Outcome() }) {
 			continue
 		}
 		out = append(out, Report{

@@ -229,8 +229,9 @@ problem, the command says how to solve it, and gives a code that docs/repair/TRO
 explains. It asks the nodes at --addr, and all members that those nodes know. If they
 belong to several clusters, it shows each cluster separately.
 
-If the cluster is healthy, the output is brief. Pass --details to add hashes, Raft's term
-and each member's storage. JSON always has everything.
+The output fits a screen. It has one item per cause, beginning with what to do first. Pass
+--details for every problem and remedy, and for hashes, Raft's term and each member's
+storage. JSON always has everything.
 
 The figures come from the first node at --addr that responds, and agrees with the others
 on who leads. In the output:
@@ -271,7 +272,7 @@ Exit status:
 			return verdictOf(&v.Health, ignored)
 		},
 	}
-	cmd.Flags().BoolVar(&details, "details", false, "show all details, even if the cluster is healthy")
+	cmd.Flags().BoolVar(&details, "details", false, "show every problem with its remedy, and all details")
 	cmd.Flags().StringSliceVar(&ignored, "ignore", nil, "problem `codes` whose warnings don't change the exit status, such as running_out")
 	return cmd
 }

@@ -10,17 +10,8 @@ import (
 	"github.com/exonode/exonode/internal/text/plural"
 )
 
-// chooseForm makes the text brief if all is well, unless the user wants the details.
-func (v *clusterView) chooseForm(details bool) {
-	v.brief = !details && v.Health.State == health.Healthy && v.Ready && v.CatchUp == nil
-}
-
-func printProblem(p *cli.Page, problem health.Problem) {
-	p.Printf("\n%s: %s [%s]\n", problem.Severity, cli.Visible(problem.Text), cli.Visible(string(problem.Code)))
-	if problem.Remedy != "" {
-		p.Printf("  %s\n", cli.Visible(problem.Remedy))
-	}
-}
+// chooseForm makes the text brief, unless the user wants the details.
+func (v *clusterView) chooseForm(details bool) { v.brief = !details }
 
 func (v *clusterView) print(p *cli.Page) {
 	p.Printf("%s\n", cli.Visible(v.Health.Summary))
@@ -28,9 +19,22 @@ func (v *clusterView) print(p *cli.Page) {
 		v.printClusters(p)
 		return
 	}
-	for _, problem := range v.Health.Problems {
-		printProblem(p, problem)
+	facts := cli.Render(v.printFacts)
+	if v.brief {
+		printItems(p, v.Health.Items, screenLines-1-strings.Count(facts, "\n"))
+	} else {
+		for _, problem := range v.Health.Problems {
+			printProblem(p, problem)
+		}
 	}
+	p.Printf("%s", facts)
+}
+
+// crowded reports whether the text must leave room for items. It then omits the facts that say nothing new.
+func (v *clusterView) crowded() bool { return v.brief && len(v.Health.Items) > 0 }
+
+// printFacts prints everything below the problems.
+func (v *clusterView) printFacts(p *cli.Page) {
 	v.printRecoveries(p)
 	leader := "unknown"
 	for _, m := range v.Members {
@@ -46,7 +50,7 @@ func (v *clusterView) print(p *cli.Page) {
 		ready = "not ready: " + v.NotReady
 	}
 	p.Printf("\n")
-	if !v.brief {
+	if !v.brief || !v.Ready {
 		p.Printf("node     %s at %s, %s\n", v.Node, v.Address, ready)
 	}
 	p.Printf("leader   %s\n", leader)
@@ -58,7 +62,7 @@ func (v *clusterView) print(p *cli.Page) {
 	default:
 		v.printDetails(p)
 	}
-	if d := v.Docket; d != nil {
+	if d := v.Docket; d != nil && (!v.crowded() || d.Requests+d.DanglingPermits+d.Reviews > 0) {
 		p.Printf("waiting  %s, ", plural.Of(d.Requests, "request"))
 		if d.DanglingPermits > 0 {
 			p.Printf("%s (expired without an outcome), ", plural.Of(d.DanglingPermits, "dangling permit"))
@@ -74,15 +78,28 @@ func (v *clusterView) print(p *cli.Page) {
 	}
 	p.Printf("\n")
 	if v.brief {
-		printMembers(p, v.Members, "GOSSIP", "STATE", "APPLIED", "PEER")
+		omit := []string{"STATE", "APPLIED", "PEER"}
+		if !slices.ContainsFunc(v.Members, func(m memberView) bool { return m.Gossip != "alive" || !m.Answers }) {
+			omit = append(omit, "GOSSIP")
+		}
+		printMembers(p, v.Members, omit...)
 		return
 	}
 	printMembers(p, v.Members)
 }
 
 func (v *clusterView) printBrief(p *cli.Page) {
-	p.Printf("chain    %s\nentries  %d\n", v.Head.Chain, v.Head.Size)
-	v.Final.print(p, v.name)
+	if !v.crowded() {
+		p.Printf("chain    %s\n", v.Head.Chain)
+	}
+	p.Printf("entries  %d\n", v.Head.Size)
+	v.printCatchUp(p)
+	final := v.Final
+	if v.crowded() { // the items say who is away, and what that blocks
+		final.Problem = ""
+		final.Refusals = nil
+	}
+	final.print(p, v.name)
 	v.printRules(p)
 	v.printSpace(p)
 	v.printActivity(p)
@@ -90,14 +107,18 @@ func (v *clusterView) printBrief(p *cli.Page) {
 
 func (v *clusterView) printDetails(p *cli.Page) {
 	p.Printf("term     %d, commit index %d\n", v.Term, v.Commit)
-	if v.CatchUp != nil {
-		p.Printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
-	}
+	v.printCatchUp(p)
 	v.Head.Print(p)
 	v.Final.print(p, v.name)
 	v.printRules(p)
 	v.printStorage(p)
 	v.printActivity(p)
+}
+
+func (v *clusterView) printCatchUp(p *cli.Page) {
+	if v.CatchUp != nil {
+		p.Printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
+	}
 }
 
 // printActivity prints the lines that only some clusters have, such as those of backups and destinations.
@@ -112,6 +133,7 @@ func (v *clusterView) printActivity(p *cli.Page) {
 		}
 	}
 	for _, d := range v.Destinations {
+		d.AllWorkspaces = d.AllWorkspaces && !v.crowded()
 		d.print(p)
 	}
 }

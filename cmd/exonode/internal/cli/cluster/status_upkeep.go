@@ -52,8 +52,11 @@ type undeliveredView struct {
 	Requests  uint64    `json:"requests"`
 	First     time.Time `json:"first"`
 	Last      time.Time `json:"last"`
-	Problem   string    `json:"problem"`
-	Remedy    string    `json:"remedy"`
+	// Accepted is when the cluster first took such an event again. Ongoing is set while the refusals continue.
+	Accepted time.Time `json:"accepted,omitzero"`
+	Ongoing  bool      `json:"ongoing,omitempty"`
+	Problem  string    `json:"problem"`
+	Remedy   string    `json:"remedy"`
 }
 
 func undeliveredViews(upkeep *exonodev1.Upkeep) (views []undeliveredView) {
@@ -61,7 +64,10 @@ func undeliveredViews(upkeep *exonodev1.Upkeep) (views []undeliveredView) {
 		v := undeliveredView{
 			Principal: u.GetPrincipal(), Hook: u.GetHook(), Outcome: undelivered.Refused, Reason: u.GetReason(),
 			Events: u.GetEvents(), Requests: u.GetRequests(), First: u.GetFirst().AsTime(), Last: u.GetLast().AsTime(),
-			Problem: u.GetProblem(), Remedy: u.GetRemedy(),
+			Ongoing: u.GetOngoing(), Problem: u.GetProblem(), Remedy: u.GetRemedy(),
+		}
+		if u.GetAccepted() != nil {
+			v.Accepted = u.GetAccepted().AsTime()
 		}
 		if u.GetSlowed() {
 			v.Outcome = undelivered.Slowed

@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/text/plural"
+)
+
+// screenLines is the length to which the status shortens its list of items.
+const screenLines = 24
+
+func printHeadline(p *cli.Page, label string, problem health.Problem) {
+	p.Printf("%s: %s [%s]\n", label, cli.Visible(problem.Text), cli.Visible(string(problem.Code)))
+}
+
+func printProblem(p *cli.Page, problem health.Problem) {
+	p.Printf("\n")
+	printHeadline(p, string(problem.Severity), problem)
+	printRemedy(p, problem.Remedy)
+}
+
+func printRemedy(p *cli.Page, remedy string) {
+	if remedy != "" {
+		p.Printf("  %s\n", cli.Visible(remedy))
+	}
+}
+
+// printItems prints the items in at most some lines, if that is possible. Later notices lose their remedies first, and
+// then share one line. Failures, warnings and the first item always have theirs.
+func printItems(p *cli.Page, items []health.Item, room int) {
+	if len(items) == 0 {
+		return
+	}
+	spaced := linesOf(items, len(items), len(items))+len(items) <= room
+	shown, advised := len(items), len(items)
+	least := max(1, slices.IndexFunc(append(slices.Clone(items), health.Item{Problem: health.Problem{Severity: health.Notice}}), isNotice))
+	for !spaced && 1+linesOf(items, shown, advised) > room && shown > least {
+		if advised > least {
+			advised--
+		} else {
+			shown--
+		}
+	}
+	for i, item := range items[:shown] {
+		if spaced || i == 0 {
+			p.Printf("\n")
+		}
+		printHeadline(p, labelOf(item), item.Problem)
+		if i < advised {
+			printRemedy(p, item.Remedy)
+		}
+	}
+	if advised < len(items) {
+		p.Printf("%s\n", omitted(items[shown:]))
+	}
+}
+
+func isNotice(i health.Item) bool { return i.Severity == health.Notice }
+
+// linesOf counts the lines of the first shown items, of which the first advised have their remedies.
+func linesOf(items []health.Item, shown, advised int) int {
+	lines := shown
+	for _, item := range items[:advised] {
+		if item.Remedy != "" {
+			lines++
+		}
+	}
+	if advised < len(items) {
+		lines++
+	}
+	return lines
+}
+
+func labelOf(item health.Item) string {
+	switch {
+	case item.Now:
+		return "refusing now"
+	case item.Past:
+		return "earlier"
+	}
+	return string(item.Severity)
+}
+
+// omitted returns the line that stands for the remedies and items that didn't fit.
+func omitted(items []health.Item) string {
+	if len(items) == 0 {
+		return "`exonode status --details` has all remedies."
+	}
+	var codes []string
+	for _, item := range items {
+		if code := cli.Visible(string(item.Code)); !slices.Contains(codes, code) {
+			codes = append(codes, code)
+		}
+	}
+	return "`exonode status --details` has all remedies, and " + plural.Of(len(items), "further notice") + " [" + strings.Join(codes, "] [") + "]"
+}
