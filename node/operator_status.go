@@ -152,6 +152,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	o.askMembers(ctx, status)
 	status.Upkeep = o.upkeep.lists(ctx)
 	if status.Upkeep != nil {
+		o.upkeep.mend(ctx, status.Upkeep.Undelivered)
 		state := o.store.view().Gates()
 		status.Upkeep.PolicyGaps = append(operations.GapsInForce(state), unguardedDeletions(state)...)
 		if keeping := o.upkeep.keeping.Load(); keeping != nil {

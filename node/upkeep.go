@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/cluster/members"
@@ -76,14 +77,7 @@ func (u *upkeep) lists(ctx context.Context) *nodeapi.Upkeep {
 	defer cancel()
 	in := u.input(ctx, view.Gates())
 	in.Nodes = u.nodes()
-	lists := &nodeapi.Upkeep{RunningOut: runout.List(in), Undelivered: u.undelivered.Reports()}
-	for i := range lists.Undelivered {
-		report := &lists.Undelivered[i]
-		if at := u.acceptedSince(ctx, report); !at.IsZero() {
-			report.Mend(at)
-		}
-	}
-	return lists
+	return &nodeapi.Upkeep{RunningOut: runout.List(in), Undelivered: u.undelivered.Reports()}
 }
 
 // input returns what the node knows of the people of a state. ctx limits the wait for old entries.
@@ -100,6 +94,10 @@ func (u *upkeep) input(ctx context.Context, state gates.State) runout.Input {
 				return time.Time{}
 			}
 			return time.Unix(0, at)
+		},
+		Superseded: func(p *gates.OpenPermit) bool {
+			outcome := chain.Filter{Workspace: p.Workspace, Source: p.Source, Kind: p.Kind, Subject: p.Subject}
+			return !u.firstEvent(ctx, outcome, p.Sequence).IsZero()
 		},
 	}
 }

@@ -6,25 +6,27 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/reads"
 	"github.com/exonode/exonode/node/upkeep/undelivered"
 )
 
-// mostActs limits the sender's own acts that acceptedSince passes over.
+// mostActs limits the sender's own acts that firstEvent passes over.
 const mostActs = 16
 
-// acceptedSince returns when the chain first got an event like those of a report, after the last refusal. It returns the zero
-// time if there is none, or if that can't be found out in time.
-func (u *upkeep) acceptedSince(ctx context.Context, r *undelivered.Report) time.Time {
-	if r.Principal == "" {
-		return time.Time{}
+// mend marks the reports whose senders deliver again. If the chain can't be searched in time, a report stays open.
+func (u *upkeep) mend(ctx context.Context, reports []undelivered.Report) {
+	ctx, cancel := context.WithTimeout(ctx, reads.Optional)
+	defer cancel()
+	for i := range reports {
+		reports[i].Mend(u.store.clock.Now(), func(like chain.Filter) time.Time { return u.firstEvent(ctx, like, 0) })
 	}
-	like := chain.Filter{Principal: r.Principal, TimeFrom: r.Last.UnixNano() + 1}
-	if r.Reason.ConcernsEvent() {
-		like.Workspace = r.Workspace
-		like.Kind = r.Kind
-	}
+}
+
+// firstEvent returns the time of the first event that a filter selects from a sequence on, or the zero time. It leaves out
+// the workspace system.
+func (u *upkeep) firstEvent(ctx context.Context, like chain.Filter, from uint64) time.Time {
 	acts := 0
-	for record, err := range u.reader.Scan(ctx, like, 0, u.store.view().Head().Size, false) {
+	for record, err := range u.reader.Scan(ctx, like, from, u.store.view().Head().Size, false) {
 		if err != nil || acts == mostActs {
 			break
 		}

@@ -11,7 +11,7 @@ import (
 // most serious one.
 type Item struct {
 	Problem
-	// Count is the number of problems that the item stands for.
+	// Count is the number of like problems that the item stands for, such as absent members. It leaves out their consequences.
 	Count int `json:"count"`
 	// Now is set if a sender's events are being refused at this moment.
 	Now bool `json:"now,omitempty"`
@@ -26,26 +26,40 @@ const (
 	seeDetails = " `exonode status --details` has the others."
 )
 
-// followsAbsence has the problems that end once the absent members are back, unless they have a cause of their own.
-var followsAbsence = []Code{CodeFinalityDelayed, CodeForwardUnknown, CodeAddressSilent}
+// followAbsence has the problems that end once the absent members are back, and followOutage those that end once the
+// cluster has a leader. If one has a cause of its own, it shows then.
+var (
+	followAbsence = []Code{CodeFinalityDelayed, CodeForwardUnknown, CodeAddressSilent}
+	followOutage  = []Code{
+		CodeFinalityDelayed, CodeFinalityStalled, CodeForwardUnknown, CodeForwardFailing, CodeForwardLagging, CodeArchiveErasure,
+		CodeStandbyBehind, CodeBackupOverdue, CodeWebhookFailing,
+	}
+)
 
 // items folds a cluster's problems, and puts first what the operator should do first.
 func items(c *cluster, problems []Problem) (out []Item) {
 	absent := c.absentees(problems)
+	outage := c.leader == nil && slices.ContainsFunc(problems, func(p Problem) bool { return p.Severity == Failure })
+	var sets [][]Problem
 	for _, p := range problems {
 		switch {
 		case p.Code == CodeRunningOut, p.Code == CodeEventsRefused, p.Code == CodeEventsSlowed: // upkeepItems has these
 		case slices.Contains(absent, p):
 			if p == absent[0] {
-				out = append(out, c.absenceItem(absent))
+				sets = append(sets, absent)
 			}
-		case len(absent) > 0 && c.followsAbsence(p):
+		case len(absent) > 0 && slices.Contains(followAbsence, p.Code):
+		case outage && slices.Contains(followOutage, p.Code):
 		default:
-			out = c.addAlike(out, p)
+			sets = addAlike(sets, p)
 		}
 	}
-	for i := range out {
-		out[i].Text += alsoOn(c, out[i], problems)
+	for _, set := range sets {
+		if slices.Contains(absent, set[0]) {
+			out = append(out, c.absenceItem(set))
+		} else {
+			out = append(out, alikeItem(set))
+		}
 	}
 	out = append(out, upkeepItems(c)...)
 	slices.SortStableFunc(out, func(a, b Item) int { return cmp.Compare(a.rank(), b.rank()) })
@@ -91,11 +105,6 @@ func (c *cluster) titled(title string) (found *node) {
 	return found
 }
 
-func (c *cluster) followsAbsence(p Problem) bool {
-	withoutLeader := []Code{CodeForwardFailing, CodeForwardLagging, CodeFinalityStalled, CodeArchiveErasure}
-	return slices.Contains(followsAbsence, p.Code) || c.leader == nil && slices.Contains(withoutLeader, p.Code)
-}
-
 // absenceItem returns the one item for all absent members. Voters come before standbys.
 func (c *cluster) absenceItem(absent []Problem) Item {
 	item := Item{Problem: absent[0], Count: len(absent)}
@@ -108,40 +117,49 @@ func (c *cluster) absenceItem(absent []Problem) Item {
 	}
 	item.Node = ""
 	item.Text = list(names, len(names)) + " do not answer"
+	if slices.ContainsFunc(absent, func(p Problem) bool { return p.Code == CodeStandbyBehind }) && c.leader != nil {
+		item.Text += "; while a standby is away, erasures stay pending"
+	}
 	if c.leader == nil {
 		item.Remedy = "Start them, or restore their connection. " + c.lostQuorumRemedy()
 	} else {
-		item.Remedy = "Start them, or restore their connection. For one that is lost for good, `exonode status --details` says how to replace it."
+		item.Remedy = "Start them, or restore their connection. If one is lost for good, `exonode status --details` says how to replace it."
 	}
 	return item
 }
 
-// addAlike adds a problem, unless an item already has the same one for another node.
-func (c *cluster) addAlike(items []Item, p Problem) []Item {
-	if i := slices.IndexFunc(items, func(i Item) bool { return alike(i.Problem, p) }); i >= 0 {
-		items[i].Count++
-		return items
-	}
-	return append(items, Item{Problem: p, Count: 1})
-}
-
-// alike reports whether two nodes have the same problem, so that one remedy fits both.
-func alike(a, b Problem) bool {
-	return a.Node != "" && b.Node != "" && a.Node != b.Node && a.Code == b.Code && a.Severity == b.Severity && a.Remedy == b.Remedy
-}
-
-// alsoOn returns the end of an item's text that names the other nodes with its problem, or "".
-func alsoOn(c *cluster, item Item, problems []Problem) string {
-	var others []string
-	for _, p := range problems {
-		if item.Count > 1 && alike(item.Problem, p) && !slices.Contains(others, p.Node) {
-			others = append(others, p.Node)
+// addAlike adds a problem to the set of those that are like it, or as a new set.
+func addAlike(sets [][]Problem, p Problem) [][]Problem {
+	for i, set := range sets {
+		first := set[0]
+		// A warning keeps a remedy of its own.
+		if first.Code == p.Code && first.Severity == p.Severity && (first.Remedy == p.Remedy || p.Severity == Notice) {
+			sets[i] = append(set, p)
+			return sets
 		}
 	}
-	if len(others) == 0 {
-		return ""
+	return append(sets, []Problem{p})
+}
+
+// alikeItem returns one item for problems with the same code, which has the first one's text and remedy.
+func alikeItem(set []Problem) Item {
+	item := Item{Problem: set[0], Count: len(set)}
+	var nodes []string
+	for _, p := range set {
+		nodes = append(nodes, p.Node)
 	}
-	return "; likewise " + list(others, len(c.nodes))
+	nodes = distinct(nodes)
+	switch {
+	case len(set) == 1:
+	case len(nodes) == len(set) && !slices.Contains(nodes, ""):
+		item.Text += "; likewise " + list(nodes[1:], len(nodes))
+	default:
+		item.Text += fmt.Sprintf("; and %d more like this", len(set)-1)
+	}
+	if slices.ContainsFunc(set, func(p Problem) bool { return p.Remedy != item.Remedy }) {
+		item.Remedy += seeDetails
+	}
+	return item
 }
 
 // list returns a phrase such as "a, b and c", or "a, b, c and 27 more".

@@ -62,7 +62,7 @@ func TestStorage(t *testing.T) {
 		{"a small empty disk", api.StorageStatus{DiskFree: 250 * mib, DiskSize: 300 * mib}, Healthy, ""},
 		{"years left", api.StorageStatus{DiskFree: 150 * gib, DiskSize: 1000 * gib, DiskFullSeconds: 900 * day}, Healthy, ""},
 		{"days left", api.StorageStatus{DiskFree: 150 * gib, DiskSize: 1000 * gib, DiskFullSeconds: 3 * day}, Healthy, "full in 3 days"},
-		{"hours left", api.StorageStatus{DiskFree: 150 * gib, DiskSize: 1000 * gib, DiskFullSeconds: 5 * 3600}, Healthy, "full in 5 hours"},
+		{"hours left", api.StorageStatus{DiskFree: 150 * gib, DiskSize: 1000 * gib, DiskFullSeconds: 5 * 3600}, Degraded, "full in 5 hours"},
 		{"minutes left", api.StorageStatus{DiskFree: 9 * gib, DiskSize: 1000 * gib, DiskFullSeconds: 600}, Degraded, "full in 10 minutes"},
 		{"low and idle", api.StorageStatus{DiskFree: 500 * mib, DiskSize: 100 * gib}, Healthy, "500 MiB of 100 GiB left"},
 		{"a working archive", archive(), Healthy, ""},

@@ -3,11 +3,21 @@
 # address as a target. For another cluster, copy the file, and change the names of the group and the job.
 # If Prometheus has no token, the labels destination and location have the value "(any)".
 # docs/repair/TROUBLESHOOTING.md says what to do about each value of the label code.
+#
+# One cause raises one alert: a rule with "unless ... ALERTS" gives way to an earlier rule that says more.
 groups:
   - name: exonode
     rules:
+      - alert: ExonodeAllNodesDown
+        expr: absent(up{job="exonode"} == 1)
+        for: 1m
+        labels: {severity: critical, code: quorum_lost}
+        annotations:
+          summary: No node answers scrapes.
+          description: Start the nodes, or check the scrape job, which must be named exonode.
+
       - alert: ExonodeNodeDown
-        expr: up{job="exonode"} == 0
+        expr: up{job="exonode"} == 0 and on (job) max by (job) (up{job="exonode"}) == 1
         for: 2m
         labels: {severity: warning, code: node_down}
         annotations:
@@ -22,22 +32,6 @@ groups:
           summary: No node knows a leader, so no event commits.
           description: Start a quorum of the voters. `exonode status` shows which are missing.
 
-      - alert: ExonodeAllNodesDown
-        expr: absent(up{job="exonode"} == 1)
-        for: 1m
-        labels: {severity: critical, code: quorum_lost}
-        annotations:
-          summary: No node answers scrapes.
-          description: Start the nodes, or check the scrape job, which must be named exonode.
-
-      - alert: ExonodeDeadVoter
-        expr: exonode_members_dead_voters{job="exonode"} > 0 and exonode_is_leader{job="exonode"} == 1
-        for: 2m
-        labels: {severity: warning, code: node_down}
-        annotations:
-          summary: The leader does not reach {{ $value }} of the voters.
-          description: Start or replace them before another one fails. `exonode status` names them, and says if their disks must be kept.
-
       - alert: ExonodeNodeCrashing # every node counts for all members; the range covers moments when none runs
         expr: max by (job, member) (max_over_time(exonode_member_crashes{job="exonode"}[10m])) >= 2
         labels: {severity: warning, code: node_crashing}
@@ -46,12 +40,20 @@ groups:
           description: Check its log. If that names no cause, check its memory limit, and whether its supervisor kills it.
 
       - alert: ExonodeNodeCutOff
-        expr: exonode_raft_heartbeat_age_seconds{job="exonode"} > 10
+        expr: exonode_raft_heartbeat_age_seconds{job="exonode"} > 10 unless on (job) ALERTS{job="exonode", alertname="ExonodeNoLeader"}
         for: 2m
         labels: {severity: warning, code: node_cut_off}
         annotations:
           summary: '{{ $labels.instance }} has not heard from a leader for {{ $value | humanizeDuration }}.'
           description: Check the network between the peer addresses. A new node must fetch the chain first.
+
+      - alert: ExonodeDeadVoter # for a voter that is no longer a target
+        expr: exonode_members_dead_voters{job="exonode"} > 0 and exonode_is_leader{job="exonode"} == 1 unless on (job) ALERTS{job="exonode", alertname=~"ExonodeNodeDown|ExonodeNodeCutOff"}
+        for: 2m
+        labels: {severity: warning, code: node_down}
+        annotations:
+          summary: The leader does not reach {{ $value }} of the voters.
+          description: Start or replace them before another one fails. `exonode status` names them, and says if their disks must be kept.
 
       - alert: ExonodeLeaderFlapping
         expr: max by (job) (increase(exonode_leader_changes_total{job="exonode"}[15m])) > 5
@@ -77,14 +79,6 @@ groups:
           summary: One in 100 syncs on {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.
           description: Move the data directory to a faster disk, or other work off this one.
 
-      - alert: ExonodeDiskLow
-        expr: exonode_disk_free_bytes{job="exonode"} / exonode_disk_size_bytes{job="exonode"} < 0.15
-        for: 10m
-        labels: {severity: warning, code: disk_low}
-        annotations:
-          summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left.'
-          description: Enlarge the disk, let payloads expire, or move old entries to an archive.
-
       - alert: ExonodeDiskAlmostFull
         expr: exonode_disk_free_bytes{job="exonode"} < 512 * 1024 * 1024
         for: 1m
@@ -94,12 +88,20 @@ groups:
           description: Make room now. A node stops when its disk is full.
 
       - alert: ExonodeDiskFilling
-        expr: exonode_disk_full_seconds{job="exonode"} < 3 * 86400
+        expr: exonode_disk_full_seconds{job="exonode"} < 3 * 86400 unless on (job, instance) ALERTS{job="exonode", alertname="ExonodeDiskAlmostFull", alertstate="firing"}
         for: 1h
         labels: {severity: warning, code: disk_low}
         annotations:
           summary: The disk of {{ $labels.instance }} will be full in {{ $value | humanizeDuration }} at the current rate.
           description: Enlarge the disk. A node stops when its disk is full.
+
+      - alert: ExonodeDiskLow
+        expr: exonode_disk_free_bytes{job="exonode"} / exonode_disk_size_bytes{job="exonode"} < 0.15 unless on (job, instance) ALERTS{job="exonode", alertname=~"ExonodeDiskAlmostFull|ExonodeDiskFilling", alertstate="firing"}
+        for: 10m
+        labels: {severity: warning, code: disk_low}
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left.'
+          description: Enlarge the disk, let payloads expire, or move old entries to an archive.
 
       - alert: ExonodeCompressionFailing
         expr: exonode_compression_failing{job="exonode"} == 1
@@ -281,8 +283,8 @@ groups:
           summary: The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}.
           description: Set up time synchronisation. A node that is 10 s off does not lead.
 
-      - alert: ExonodeRunningOut
-        expr: max by (job, what, level) (exonode_running_out{job="exonode"}) > 0
+      - alert: ExonodeRunningOut # an operator has an hour to carry out an approved operation
+        expr: max by (job, what, level) (exonode_running_out{job="exonode", what!="operation"} or min_over_time(exonode_running_out{job="exonode", what="operation"}[1h])) > 0
         for: 2m
         labels: {severity: '{{ if eq $labels.level "warning" }}critical{{ else }}warning{{ end }}', code: running_out}
         annotations:
@@ -297,11 +299,11 @@ groups:
           description: '`exonode status` names each sender, the reason and the remedy.'
 
       - alert: ExonodeCheckpointsBlocked
-        expr: exonode_checkpoint_blocked{job="exonode"} == 1
+        expr: max by (job) (exonode_checkpoint_blocked{job="exonode"}) == 1 unless on (job) ALERTS{job="exonode", alertname="ExonodeNoLeader"}
         for: 2m
         labels: {severity: critical, code: finality_stalled}
         annotations:
-          summary: '{{ $labels.instance }} reports that no newer checkpoint becomes final.'
+          summary: No newer checkpoint becomes final.
           description: '`exonode status` says which voter does not cosign, and why.'
 
       - alert: ExonodeForwardingLag
@@ -334,7 +336,7 @@ groups:
           description: '`exonode status` names the last of them. If the destination should get such entries, change its filter.'
 
       - alert: ExonodeFinalityLag
-        expr: exonode_checkpoint_final_size{job="exonode"} < exonode_chain_entries{job="exonode"} offset 5m
+        expr: exonode_checkpoint_final_size{job="exonode"} < exonode_chain_entries{job="exonode"} offset 5m unless on (job) ALERTS{job="exonode", alertname=~"ExonodeNoLeader|ExonodeCheckpointsBlocked"}
         for: 5m
         labels: {severity: warning, code: finality_stalled}
         annotations:

@@ -15,7 +15,6 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="ExonodeNodeDown"}', value: 1}
-          - {labels: '{alertname="ExonodeDeadVoter"}', value: 1}
       - expr: *firing
         eval_time: 20m
         exp_samples:
@@ -305,3 +304,47 @@ tests:
       - {expr: *running_out, eval_time: 7m, exp_samples: [{labels: '{what="administrators", severity="warning"}', value: 1}]}
       - {expr: *running_out, eval_time: 17m, exp_samples: [{labels: '{what="administrators", severity="critical"}', value: 1}]}
       - {expr: *running_out, eval_time: 25m, exp_samples: []}
+
+  - name: a dead voter is no longer a target, and then all nodes stop
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x10 0x10}
+      - {series: 'up{job="exonode", instance="b"}', values: 1x10 0x10}
+      - {series: 'exonode_is_leader{job="exonode", instance="a"}', values: 1x10 stale}
+      - {series: 'exonode_members_dead_voters{job="exonode", instance="a"}', values: 1x10 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="ExonodeDeadVoter"}', value: 1}]}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ExonodeAllNodesDown"}', value: 1}]}
+
+  - name: the nodes don't reach each other
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x20}
+      - {series: 'exonode_has_leader{job="exonode", instance="a"}', values: 0x20}
+      - {series: 'exonode_raft_heartbeat_age_seconds{job="exonode", instance="a"}', values: 20+60x20}
+      - {series: 'exonode_checkpoint_blocked{job="exonode", instance="a"}', values: 1x20}
+      - {series: 'exonode_chain_entries{job="exonode", instance="a"}', values: 10x20}
+      - {series: 'exonode_checkpoint_final_size{job="exonode", instance="a"}', values: 9x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ExonodeNoLeader"}', value: 1}]}
+
+  - name: a disk fills, with one alert at a time
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x100}
+      - {series: 'exonode_disk_size_bytes{job="exonode", instance="a"}', values: 10000000000x100}
+      - {series: 'exonode_disk_free_bytes{job="exonode", instance="a"}', values: 1000000000x80 100000000x20}
+      - {series: 'exonode_disk_full_seconds{job="exonode", instance="a"}', values: 9000x100}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30m, exp_samples: [{labels: '{alertname="ExonodeDiskLow"}', value: 1}]}
+      - {expr: *firing, eval_time: 70m, exp_samples: [{labels: '{alertname="ExonodeDiskFilling"}', value: 1}]}
+      - {expr: *firing, eval_time: 90m, exp_samples: [{labels: '{alertname="ExonodeDiskAlmostFull"}', value: 1}]}
+
+  - name: one approved operation is carried out soon, and another is forgotten
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x120}
+      - {series: 'exonode_running_out{job="exonode", instance="a", what="operation", level="notice"}', values: 0 1x20 0x10 1x90}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 80m, exp_samples: []}
+      - {expr: *firing, eval_time: 100m, exp_samples: [{labels: '{alertname="ExonodeRunningOut"}', value: 1}]}

@@ -106,7 +106,7 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	consignmentOf(r.Context()).throughHook(name)
+	consignmentOf(r.Context()).throughHook(name, hook.Source)
 	caller, body, err := s.delivery(w, r, &hook)
 	if err != nil {
 		if api.CodeOf(err) == api.TooLarge {

@@ -2982,7 +2982,7 @@ components:
         node: {type: string}
         problem: {type: string}
         remedy: {type: string}
-        count: {type: integer, description: The number of problems that the item stands for.}
+        count: {type: integer, description: "The number of like problems that the item stands for, without their consequences."}
         now: {type: boolean, description: A sender's events are being refused at this moment.}
         past: {type: boolean, description: "It is over, and has no remedy."}
     StandbyLag:

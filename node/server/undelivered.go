@@ -97,14 +97,15 @@ func (s *Server) noteAdmission(r *http.Request, caller nodeapi.Caller, unidentif
 	c.failed(refusal)
 }
 
-// throughHook notes the hook that a request names.
-func (c *consignment) throughHook(name string) {
+// throughHook notes the hook that a request names, and the source of its events.
+func (c *consignment) throughHook(name, source string) {
 	if c == nil {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sender.Hook = name
+	c.sender.Source = source
 }
 
 // signedForHook notes that a delivery has its hook's signature. Its sender is known then, whatever becomes of the hook's token.
@@ -202,6 +203,7 @@ func (c *consignment) count(r undelivered.Refusal) {
 	}
 	r.Principal = c.sender.Principal
 	r.Hook = c.sender.Hook
+	r.Source = c.sender.Source
 	r.Signed = c.signed
 	r.Token = c.sender.Token
 	// The sender chose these names, and the status puts them into commands.

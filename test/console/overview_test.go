@@ -2,6 +2,7 @@ package console
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/api/health"
@@ -20,7 +21,7 @@ func TestOverview(t *testing.T) {
 		out, _ := c.command("operator", "status", "-o", "json").Output() // the exit status is the state
 		must(t, json.Unmarshal(out, &status))
 		p.sees(status.Health.Summary)
-		for _, problem := range status.Health.Problems {
+		for _, problem := range status.Health.Items {
 			p.until(`document.querySelector(".problems").innerText.toLowerCase().includes(%s.toLowerCase())`, problem.Text)
 			p.until(`document.querySelector(".problems").innerText.includes(%s)`, string(problem.Code))
 		}
@@ -36,7 +37,7 @@ func TestOverview(t *testing.T) {
 	// The headline follows a disk that fills, and a survey that fails.
 	p.eval(nil, `window.real = fetch; window.fetch = (url, o) => real(url, url.endsWith("/v1/health") ? {...o, body: change(o.body)} : o);
 		window.change = (body) => body.replaceAll('"diskFree"', '"diskFullIn":"19000s","diskFree"'); 0`)
-	p.sees("full in 5 hours", "The cluster works, but see the notices below")
+	p.sees("full in 5 hours", "The cluster works but needs attention")
 	p.looks("overview-filling")
 	p.eval(nil, `change = () => "broken"; 0`)
 	p.sees("The cluster's state is unknown")
@@ -44,12 +45,42 @@ func TestOverview(t *testing.T) {
 
 	must(t, c.Kill("n3"))
 	agrees("it stops if another node fails")
-	p.sees("n3 does not answer", "exonode cluster remove ")
+	p.sees("n3 does not answer", "Start it")
+	if strings.Contains(p.text(".problems"), "cluster remove") {
+		t.Error("the removal isn't folded")
+	}
 	p.until(`document.querySelectorAll(".map .node.down").length == 1 && document.querySelectorAll(".map .link.off").length == 2`)
 	p.looks("overview-degraded")
+	p.click("If that is impossible")
+	p.sees("exonode cluster remove ")
 
 	must(t, c.Kill("n1"))
 	agrees("The cluster is down: 1 of its 3 voters")
 	p.sees("n2 has no leader", "The cluster has no leader")
 	p.looks("overview-down")
+}
+
+// TestOverviewOfALostSite loses the three voters of five members.
+func TestOverviewOfALostSite(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{})
+	for range 2 {
+		n, err := c.AddStandby()
+		must(t, err)
+		must(t, c.Start(n.Name))
+	}
+	p := newPage(t)
+	p.visit(address(c.Addrs()[3], "", "overview"))
+	p.until(`document.querySelectorAll(".map .node").length == 5`)
+	must(t, c.Kill("n2"))
+	p.sees("n2 does not answer", "Start it")
+	p.looks("overview-one-of-five")
+
+	must(t, c.Kill("n1"))
+	must(t, c.Kill("n3"))
+	p.sees("The cluster is down: 0 of its 3 voters", "do not answer", "Start them")
+	p.until(`document.querySelectorAll(".problems > li:is(.failure, .warning)").length == 1`)
+	p.click("If that is impossible")
+	p.sees("let the standby take over")
+	p.looks("overview-lost-site")
 }

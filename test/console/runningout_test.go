@@ -71,13 +71,13 @@ func TestOverviewOfWhatRunsOut(t *testing.T) {
 	p.sees("needs attention", "locks the administrators out", "The cluster refused", "from shop", "The cluster slowed down")
 	p.until(`document.querySelector(".problems > li").matches(".warning")`)
 	p.until(`document.querySelector(".problems h2 time") && !/\d\dT\d\d/.test(document.querySelector(".problems").textContent)`)
-	p.sees("more notices about what runs out")
+	p.sees("Refusing now", "tokens of ", " more run out")
 	if last := fmt.Sprint("service", services-1); strings.Contains(p.text(".problems"), last) {
 		t.Errorf("the notice about %s isn't folded", last)
 	}
 	p.looks("overview-running-out")
 
-	p.click(p.text(".problems summary"))
+	p.click(p.text(".problems .fold summary"))
 	var status struct{ Health health.Report }
 	out, _ := c.command("operator", "status", "-o", "json").Output() // the exit status is the state
 	must(t, json.Unmarshal(out, &status))

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,7 +108,7 @@ func TestAdviceLockOut(t *testing.T) {
 	c.renewToken("operator", "40d")
 }
 
-// TestAdviceEventsRefused gives a sender whose token has expired a new one. The notice then stays for a week.
+// TestAdviceEventsRefused gives a sender whose token has expired a new one. Only history then stays, for a week.
 func TestAdviceEventsRefused(t *testing.T) {
 	t.Parallel()
 	c := startWithTokens(t, lab.Config{Nodes: 1})
@@ -115,11 +117,12 @@ func TestAdviceEventsRefused(t *testing.T) {
 	c.isRefused("shop", "expired", "--id", "missed")
 	a := c.advice(health.CodeEventsRefused)
 	a.isNotice()
-	a.says("from shop", c.tokenID("shop")+" has expired", "have the missing events sent again", "ends a week after the last time")
+	a.says("from shop", c.tokenID("shop")+" has expired", "have the missing events sent again")
 	next := filepath.Join(t.TempDir(), "token")
 	a.run("exonode token issue", "DURATION", "90d", "FILE", next)
 	c.handOver("shop", next)
 	c.sends("shop", "--id", "missed")
+	a.isHistory()
 
 	c.setClocks(37 * day)
 	a.advice(health.CodeEventsRefused)
@@ -136,6 +139,7 @@ func TestAdviceEventsOfUnknownKind(t *testing.T) {
 	a.says("from submitter", "the kind is not registered")
 	a.run("exonode catalog register")
 	c.sends("submitter", "--kind", "invoice.send")
+	a.isHistory()
 	a.exonode("catalog", "register", "app.advice.followed") // resolved submits that kind
 	c.setClocks(7*day + time.Hour)
 	a.resolved()
@@ -149,7 +153,7 @@ func TestAdviceEventsSlowed(t *testing.T) {
 	c.imports("submitter", "app.order", 300)
 	a := c.advice(health.CodeEventsSlowed)
 	a.isNotice()
-	a.says("from submitter", "raise --workspace-rate", "ends a week after the last time")
+	a.says("from submitter", "raise --workspace-rate")
 	c.stop("n1")
 	rate = "5000"
 	c.start("n1")
@@ -158,4 +162,13 @@ func TestAdviceEventsSlowed(t *testing.T) {
 	c.setClocks(7*day + time.Hour)
 	c.imports("submitter", "app.refund", 300)
 	a.resolved()
+}
+
+// isHistory waits until the problem is one item about the past, without a remedy.
+func (a *advice) isHistory() {
+	a.c.t.Helper()
+	a.await("history", func(r health.Report, _ int) bool {
+		items := slices.DeleteFunc(r.Items, func(i health.Item) bool { return i.Code != a.Code })
+		return len(items) == 1 && items[0].Past && items[0].Remedy == "" && !strings.Contains(r.Summary, "refusing")
+	})
 }

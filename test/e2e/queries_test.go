@@ -84,7 +84,7 @@ func captures(re *regexp.Regexp, text string) (all []string) {
 // TestQueriesMatchMetrics checks that a node serves every metric and label that the queries use.
 func TestQueriesMatchMetrics(t *testing.T) {
 	t.Parallel()
-	served := map[string][]string{"up": nil}
+	served := map[string][]string{"up": nil, "ALERTS": {"alertname", "alertstate"}} // Prometheus makes these
 	for _, m := range sample.FindAllStringSubmatch(scrapeWithTLS(t), -1) {
 		served[m[1]] = captures(matcher, m[2])
 	}

@@ -69,3 +69,45 @@ func TestExpiredPermitServesNoRetry(t *testing.T) {
 		}
 	})
 }
+
+// TestStatusRemindsOfAnApprovedOperation lets one approval lapse, and carries out the next.
+func TestStatusRemindsOfAnApprovedOperation(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, protectingAll(t))
+		n := p.voters[0]
+		n.Stop()
+		n.Config.Chaos = true // so that its clock can be set
+		t.Start(n)
+		rotate := func() error { return p.as(bert).RotateNodeKey(t.Context(), n.Process().NodeID()) }
+		reminds := func(texts ...string) {
+			t.Helper()
+			_, answer, err := p.as(olga).ClusterAnswer(t.Context())
+			t.Must(err)
+			var found []string
+			for _, item := range answer.GetUpkeep().GetRunningOut() {
+				if item.GetWhat() == "operation" {
+					found = append(found, item.GetProblem()+" "+item.GetRemedy())
+				}
+			}
+			if len(found) != min(len(texts), 1) {
+				t.Fatalf("the reminders are %q, want %q", found, texts)
+			}
+			t.Must(lacking(fmt.Sprint(found), texts))
+		}
+		t.Await(func() error { return lacking(fmt.Sprint(rotate()), []string{"requires 1 approval"}) })
+		request := p.waits(rotate())
+		reminds()
+		t.Must(p.decide(anna, request, true))
+		reminds("bert has approval to rotate a node's keys", "repeat the command")
+
+		t.Must(n.Process().Faults().Apply(faults.Plan{Clock: faults.Clock{Offset: faults.Duration(25 * time.Hour)}}))
+		wait.For(t.Context(), 2*time.Minute) // a node waits a minute before it trusts a new time
+		p.waits(only(p.as(olga).Append(t.Context(), chain.Event{Workspace: "shop", Source: "till", ID: "1", Kind: "app.view"})))
+		reminds("the approval expired", "opens a new request")
+		t.Must(p.decide(anna, p.waits(rotate()), true))
+		reminds("repeat the command")
+		t.Must(rotate())
+		reminds()
+	})
+}

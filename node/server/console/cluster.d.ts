@@ -64,6 +64,8 @@ type Disk = { disk_free_bytes: number; disk_size_bytes: number; disk_full_second
 
 type Problem = { code?: string; severity: string; node?: string; problem: string; remedy?: string };
 
+type HealthItem = Problem & { count: number; now?: boolean; past?: boolean };
+
 type NodeStorage = { scrubbing: boolean; scrub_done?: number; scrub_total?: number; scrub_ended?: string } & Disk;
 
 type NodeHealth = {
@@ -84,6 +86,7 @@ type Health = {
 	voters_working: number;
 	view: string;
 	problems?: Problem[];
+	items?: HealthItem[];
 	nodes: NodeHealth[];
 };
 

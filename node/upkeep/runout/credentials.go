@@ -53,6 +53,9 @@ func (p *people) needsRenewal(c *credential) bool {
 	if unused || !c.life.due(now) || now.Sub(c.life.Until) > expiredFor || !p.active(c.Principal) {
 		return false
 	}
+	if c.endsByCertificate() && !c.life.unrenewed(now) {
+		return false
+	}
 	// Sessions are meant to end. Only a job that still relies on one is in danger.
 	if c.IsSession() && (c.life.over(now) || c.use.Last.Before(c.life.dueFrom()) || !p.isJob(c.Principal)) {
 		return false

@@ -151,13 +151,13 @@ func TestClientCertificate(t *testing.T) {
 		w.use(id)
 	}
 	present()
-	w.pass(67 * day)
+	w.pass(75*day + time.Hour) // cert-manager renews now
 	w.shows()
 	w.pass(day)
 	w.says(w.shows("client_certificate shop")[0], "Renew the certificate with the same key")
 	present()
 	w.shows()
-	w.pass(310 * day)
+	w.pass(302 * day)
 	present()
 	w.says(w.shows("client_certificate shop")[0], "the registration of", "`exonode token register shop FILE --ttl 400d`")
 }
@@ -212,4 +212,17 @@ func TestNodeCertificates(t *testing.T) {
 	w.says(w.shows("node_certificate n1!", "node_certificate n2!")[0], "tls.crt", "reach no node")
 	w.nodes = append(w.nodes, Node{}) // a member that hasn't reported
 	w.shows("node_certificate n1", "node_certificate n2")
+}
+
+func TestRoutineRenewalRaisesNothing(t *testing.T) {
+	for life, shown := range map[time.Duration]time.Duration{
+		day: 6 * time.Hour, 90 * day: 14 * day, 365 * day: 14 * day, 3650 * day: 30 * day,
+	} {
+		w := newWorld(t)
+		w.nodes = []Node{{Name: "n1", Certificates: []Certificate{{Period: Period{beginning, beginning.Add(life)}}}}}
+		w.pass(life - shown - time.Second)
+		w.shows()
+		w.pass(time.Second)
+		w.shows("node_certificate n1")
+	}
 }

@@ -3,7 +3,6 @@ package runout
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/exonode/exonode/chain/succession"
 )
@@ -29,26 +28,17 @@ type Certificate struct {
 	Serves bool `json:",omitempty"`
 }
 
-// due reports whether a certificate should have been renewed. Programs do that for most, such as cert-manager 15 days
-// before the end of 90, so it shows later than other things.
-func (c Certificate) due(now time.Time) bool {
-	return c.Until.Sub(now) <= min(c.Until.Sub(c.From)/renewedBefore, longestLead)
-}
-
-// renewedBefore is the part of a certificate's life, as in one seventh, that a routine renewal leaves unused.
-const renewedBefore = 7
-
 // rotationsLimit is the subject of the item about a node's keys.
 const rotationsLimit = "rotations of a node's keys"
 
 // nodeItems returns the certificates and limits of nodes that are near their end.
 func nodeItems(in *Input) (items []Item) {
-	stopsServing := func(c Certificate) bool { return c.Serves && c.due(in.Now) && c.pressing(in.Now) }
+	stopsServing := func(c Certificate) bool { return c.Serves && c.pressing(in.Now) }
 	keepsServing := func(n Node) bool { return !slices.ContainsFunc(n.Certificates, stopsServing) }
 	allStop := !slices.ContainsFunc(in.Nodes, keepsServing)
 	for _, n := range in.Nodes {
 		for _, c := range n.Certificates {
-			if !c.due(in.Now) {
+			if !c.unrenewed(in.Now) {
 				continue
 			}
 			item := Item{

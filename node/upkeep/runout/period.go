@@ -12,6 +12,10 @@ const (
 	day = 24 * time.Hour
 	// longestLead limits how long before its end something shows.
 	longestLead = 30 * day
+	// renewalLead is later than cert-manager's usual 15 days, but leaves a weekly reader two chances.
+	renewalLead = 14 * day
+	// longestLeaf is the longest life of a certificate that public authorities have issued since 2020.
+	longestLeaf = 398 * day
 	// imminent is how near harm to the whole cluster must be for a warning.
 	imminent = 7 * day
 )
@@ -37,6 +41,12 @@ func (p Period) dueFrom() time.Time {
 }
 
 func (p Period) due(now time.Time) bool { return !now.Before(p.dueFrom()) }
+
+// unrenewed is due for a certificate. It leaves time for a program's routine renewal, unless the certificate lasts too
+// long for one, as an authority's does.
+func (p Period) unrenewed(now time.Time) bool {
+	return p.due(now) && (p.Until.Sub(now) <= renewalLead || p.Until.Sub(p.From) > longestLeaf)
+}
 
 func (p Period) over(now time.Time) bool { return !now.Before(p.Until) }
 

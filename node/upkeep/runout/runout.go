@@ -55,6 +55,8 @@ type Input struct {
 	Use func(*gates.Token) Use
 	// TimeOf returns the time of an entry, or the zero time if it can't be read quickly.
 	TimeOf func(sequence uint64) time.Time
+	// Superseded reports whether a permit's operation has since been carried out under another permit.
+	Superseded func(*gates.OpenPermit) bool
 	// Anonymous is the principal that needs no token, or "".
 	Anonymous string
 	// Nodes has every member. Those that haven't reported have only a name.

@@ -96,8 +96,3 @@ func ReasonOf(err error) Reason {
 	}
 	return byCode[api.AsError(err).Code]
 }
-
-// ConcernsEvent reports whether a sender's other events may be accepted while the reason still holds.
-func (r Reason) ConcernsEvent() bool {
-	return r != CredentialExpired && r != HookToken && r != Unavailable && r != QueueFull
-}

@@ -21,6 +21,8 @@ type Refusal struct {
 	// Principal is the sender. Hook is set if it came through one; Principal may then be "".
 	Principal string `json:"principal,omitempty"`
 	Hook      string `json:"hook,omitempty"`
+	// Source is that of the hook's events, if it sets one.
+	Source string `json:"source,omitempty"`
 	// Signed is set if the sender had the hook's signature. The principal and token are then the hook's own.
 	Signed bool   `json:"signed,omitempty"`
 	Reason Reason `json:"reason"`

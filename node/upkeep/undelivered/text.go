@@ -75,15 +75,6 @@ func (r *Report) describe(now time.Time) {
 	if r.Reason.Outcome() == Refused {
 		r.Remedy += " Then have the missing events sent again, unless the sender queues them, as a relay does."
 	}
-	r.Remedy += " This notice ends once such an event is accepted, or a week after the last time."
-}
-
-// Mend notes that the cluster has accepted an event like the refused ones. What remains is history, without a remedy.
-func (r *Report) Mend(accepted time.Time) {
-	r.Accepted = accepted
-	r.Problem = fmt.Sprintf("the cluster accepts events from %s again; until %s, it %s %s (%s)",
-		r.sender(), r.Last.UTC().Format(time.RFC3339), r.verb(), r.count(), r.Reason)
-	r.Remedy = ""
 }
 
 func (r *Report) remedy() string {

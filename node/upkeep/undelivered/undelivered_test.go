@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
 )
 
 var beginning = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -117,7 +118,7 @@ func TestNameless(t *testing.T) {
 
 func TestRemedyFitsTheCredential(t *testing.T) {
 	for want, refusal := range map[string]Refusal{
-		"give it a new token":     {Hook: "falco", Token: "abcdefghij"},
+		"Give it a new token":     {Hook: "falco", Token: "abcdefghij"},
 		"the hook's token-file":   {Hook: "github", Signed: true, Token: "abcdefghij"},
 		"`exonode token register": {Token: "cert0123456789abcdef"},
 	} {
@@ -133,5 +134,53 @@ func TestRemedyFitsTheCredential(t *testing.T) {
 func TestPauseAfterDenialsDoesNotCount(t *testing.T) {
 	if got := ReasonOf(&api.Error{Code: api.QueueFull, Reason: api.TooManyDenials}); got != "" {
 		t.Errorf("it counts as %s", got)
+	}
+}
+
+func TestMend(t *testing.T) {
+	at := func(seconds int) time.Time { return beginning.Add(time.Duration(seconds) * time.Second) }
+	order := func(second int) chain.Header {
+		return chain.Header{Principal: "shop", Source: "till", Workspace: "eu", Kind: "order.placed", Time: at(second).UnixNano()}
+	}
+	refund := order(70)
+	refund.Kind = "order.refunded"
+	stranger := order(70)
+	stranger.Principal = "other"
+	stranger.Source = "other"
+	of := func(reason Reason) Refusal {
+		return Refusal{Principal: "shop", Reason: reason, Events: 2, Workspace: "eu", Kind: "order.placed"}
+	}
+	// The refusals were at 10 and 60 seconds.
+	for _, test := range []struct {
+		name    string
+		refusal Refusal
+		chain   []chain.Header
+		now     int
+		mended  bool
+	}{
+		{"nothing since", of(UnknownKind), []chain.Header{order(5)}, 80, false},
+		{"accepted since", of(UnknownKind), []chain.Header{order(5), order(70)}, 80, true},
+		{"another kind", of(UnknownKind), []chain.Header{refund}, 80, false},
+		{"any kind shows a new token", of(CredentialExpired), []chain.Header{refund}, 80, true},
+		{"another sender", of(CredentialExpired), []chain.Header{stranger}, 80, false},
+		{"some events are bad", of(Invalid), []chain.Header{order(30), order(70)}, 80, false},
+		{"none was bad for five minutes", of(Invalid), []chain.Header{order(30), order(70)}, 360, true},
+		{"the sender has given up", of(Invalid), []chain.Header{order(30)}, 360, false},
+		{"a hook", Refusal{Hook: "h", Source: "till", Reason: HookToken}, []chain.Header{order(70)}, 80, true},
+		{"a hook without a source", Refusal{Hook: "h", Reason: HookToken}, []chain.Header{order(70)}, 80, false},
+	} {
+		r := Report{Refusal: test.refusal, First: at(10), Last: at(60)}
+		r.describe(at(test.now))
+		r.Mend(at(test.now), func(like chain.Filter) time.Time {
+			for _, h := range test.chain {
+				if like.Match(&h) {
+					return time.Unix(0, h.Time)
+				}
+			}
+			return time.Time{}
+		})
+		if r.Accepted.IsZero() == test.mended || (r.Remedy == "") != test.mended {
+			t.Errorf("%s: %+v", test.name, r)
+		}
 	}
 }

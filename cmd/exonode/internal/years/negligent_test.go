@@ -15,6 +15,8 @@ type negligent struct {
 	unread []status
 	// suffered counts the harms by sort.
 	suffered map[string]int
+	// longest is the most lines that a weekly status has had.
+	longest int
 }
 
 var errUnnoticed = errors.New("the status doesn't name the refused sender")
@@ -37,6 +39,7 @@ func (n *negligent) week() {
 		}
 	}
 	n.unread = append(n.unread, n.readStatus())
+	n.longest = max(n.longest, n.checkStatusFits())
 }
 
 func (n *negligent) suffer(h harm) {
@@ -97,4 +100,5 @@ func (n *negligent) end() {
 		}
 		n.note("%3d times, he was warned of %s", n.suffered[sort], sort)
 	}
+	n.note("the longest weekly status had %d lines", n.longest)
 }

@@ -3,6 +3,7 @@ package years
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -48,7 +49,7 @@ func (it item) key() string {
 // readStatus returns the status without the plot's hidden warning. It checks what must hold for every operator.
 func (s *story) readStatus() status {
 	s.cluster.settle()
-	r := s.tryAt(s.cluster.entrance, s.staff.observer, "status")
+	r := s.tryAt(s.cluster.entrance, s.staff.observer, "status", "--ignore", codeDiskLow)
 	st := status{at: s.now(), exit: r.status}
 	r.decode(&st)
 	for _, it := range st.RunningOut {
@@ -67,4 +68,14 @@ func (s *story) readStatus() status {
 		return p.Code == s.hidden || p.Code == "data_ephemeral" // the story's files may be in memory
 	})
 	return st
+}
+
+// checkStatusFits checks that the text of the status fits a screen, and returns its length.
+func (s *story) checkStatusFits() int {
+	r := s.offline(append(s.flags(s.staff.observer, s.cluster.entrance), "status")...)
+	lines := strings.Count(r.stdout, "\n")
+	if lines == 0 || lines > 24 {
+		failf("the status has %d lines: %v", lines, r)
+	}
+	return lines
 }

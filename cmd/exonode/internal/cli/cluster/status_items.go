@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -9,8 +11,25 @@ import (
 	"github.com/exonode/exonode/internal/text/plural"
 )
 
-// screenLines is the length to which the status shortens its list of items.
+// screenLines is the length to which the status shortens itself if it has items.
 const screenLines = 24
+
+// dispensable has the labels of the facts that make room for items, in that order. If something is wrong with one, an
+// item says so.
+var dispensable = []string{"chain", "busiest", "space", "archive", "rules", "index", "standby", "forward", "waiting", "backup"}
+
+// printOnScreen prints the items and then the facts, below the summary's line.
+func printOnScreen(p *cli.Page, items []health.Item, facts string) {
+	room := func() int { return screenLines - 1 - strings.Count(facts, "\n") }
+	needed := 1 + linesOf(items, len(items), len(items))
+	for _, label := range dispensable {
+		if len(items) > 0 && room() < needed {
+			facts = regexp.MustCompile(`(?m)^`+fmt.Sprintf("%-9s", label)+`.*\n(?: .*\n)*`).ReplaceAllString(facts, "")
+		}
+	}
+	printItems(p, items, room())
+	p.Printf("%s", facts)
+}
 
 func printHeadline(p *cli.Page, label string, problem health.Problem) {
 	p.Printf("%s: %s [%s]\n", label, cli.Visible(problem.Text), cli.Visible(string(problem.Code)))
@@ -36,7 +55,10 @@ func printItems(p *cli.Page, items []health.Item, room int) {
 	}
 	spaced := linesOf(items, len(items), len(items))+len(items) <= room
 	shown, advised := len(items), len(items)
-	least := max(1, slices.IndexFunc(append(slices.Clone(items), health.Item{Problem: health.Problem{Severity: health.Notice}}), isNotice))
+	least := 1
+	for least < len(items) && items[least].Severity != health.Notice {
+		least++
+	}
 	for !spaced && 1+linesOf(items, shown, advised) > room && shown > least {
 		if advised > least {
 			advised--
@@ -57,8 +79,6 @@ func printItems(p *cli.Page, items []health.Item, room int) {
 		p.Printf("%s\n", omitted(items[shown:]))
 	}
 }
-
-func isNotice(i health.Item) bool { return i.Severity == health.Notice }
 
 // linesOf counts the lines of the first shown items, of which the first advised have their remedies.
 func linesOf(items []health.Item, shown, advised int) int {

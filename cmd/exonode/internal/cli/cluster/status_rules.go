@@ -33,12 +33,8 @@ func (v *clusterView) printRules(p *cli.Page) {
 			waits = append(waits, name+" runs with --hold-rules")
 		}
 	}
-	upgrading := newest > v.Rules && len(waits) > 0
-	if v.crowded() && !upgrading {
-		return
-	}
 	p.Printf("rules    version %d", v.Rules)
-	if upgrading {
+	if newest > v.Rules && len(waits) > 0 {
 		p.Printf("; version %d waits: %s", newest, cli.Visible(strings.Join(waits, ", ")))
 	}
 	p.Printf("\n")

@@ -33,12 +33,13 @@ func TestIndexIsShown(t *testing.T) {
 	}
 }
 
-// TestOnlyAHealthyStatusIsBrief also checks that the brief form keeps the lines that guides cite.
-func TestOnlyAHealthyStatusIsBrief(t *testing.T) {
+// TestDetailsNeedTheirFlag also checks that the brief form keeps the lines that guides cite.
+func TestDetailsNeedTheirFlag(t *testing.T) {
 	usage := &api.DiskUsage{Archive: &api.ArchiveStatus{Location: "s3://audit"}}
+	look := health.Problem{Severity: health.Notice, Text: "look"}
 	v := clusterView{
 		Ready: true, Leader: "a", Rules: 1, Docket: &docketView{}, Busiest: []busyWorkspace{{"shop", 1}},
-		Health: health.Report{Problems: []health.Problem{{Severity: "notice", Text: "look"}}},
+		Health: health.Report{Problems: []health.Problem{look}, Items: []health.Item{{Problem: look}}},
 		Members: []memberView{
 			{ID: "a", Name: "n1", Storage: &api.StorageStatus{DiskSize: 9, DiskFree: 8, Usage: usage}},
 			{ID: "b", Name: "n2", Standby: true, Storage: &api.StorageStatus{DiskSize: 9, DiskFree: 7, Unindexed: manyUnindexed}},
@@ -50,18 +51,17 @@ func TestOnlyAHealthyStatusIsBrief(t *testing.T) {
 			v.Health.State = state
 			v.chooseForm(details)
 			text := cli.Render(v.print)
-			full := details || state != health.Healthy
 			for label := range strings.FieldsSeq("notice: leader chain entries final rules archive index busiest standby waiting n1 n2") {
 				if !strings.Contains(text, "\n"+label+" ") {
 					t.Errorf("%s, details %t: %s is missing:\n%s", state, details, label, text)
 				}
 			}
 			for _, detail := range []string{"\nnode ", "\nterm ", "\nhash ", "\nroot ", "\nstorage ", "\ndisk ", "APPLIED", "PEER"} {
-				if strings.Contains(text, detail) != full {
+				if strings.Contains(text, detail) != details {
 					t.Errorf("%s, details %t: want %q only in the full form:\n%s", state, details, detail, text)
 				}
 			}
-			if !full && !strings.Contains(text, " free on n2") {
+			if !details && !strings.Contains(text, " free on n2") {
 				t.Errorf("the disk with the least space is missing:\n%s", text)
 			}
 		}

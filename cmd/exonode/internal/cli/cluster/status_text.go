@@ -19,19 +19,15 @@ func (v *clusterView) print(p *cli.Page) {
 		v.printClusters(p)
 		return
 	}
-	facts := cli.Render(v.printFacts)
 	if v.brief {
-		printItems(p, v.Health.Items, screenLines-1-strings.Count(facts, "\n"))
-	} else {
-		for _, problem := range v.Health.Problems {
-			printProblem(p, problem)
-		}
+		printOnScreen(p, v.Health.Items, cli.Render(v.printFacts))
+		return
 	}
-	p.Printf("%s", facts)
+	for _, problem := range v.Health.Problems {
+		printProblem(p, problem)
+	}
+	v.printFacts(p)
 }
-
-// crowded reports whether the text must leave room for items. It then omits the facts that say nothing new.
-func (v *clusterView) crowded() bool { return v.brief && len(v.Health.Items) > 0 }
 
 // printFacts prints everything below the problems.
 func (v *clusterView) printFacts(p *cli.Page) {
@@ -62,7 +58,7 @@ func (v *clusterView) printFacts(p *cli.Page) {
 	default:
 		v.printDetails(p)
 	}
-	if d := v.Docket; d != nil && (!v.crowded() || d.Requests+d.DanglingPermits+d.Reviews > 0) {
+	if d := v.Docket; d != nil {
 		p.Printf("waiting  %s, ", plural.Of(d.Requests, "request"))
 		if d.DanglingPermits > 0 {
 			p.Printf("%s (expired without an outcome), ", plural.Of(d.DanglingPermits, "dangling permit"))
@@ -89,13 +85,10 @@ func (v *clusterView) printFacts(p *cli.Page) {
 }
 
 func (v *clusterView) printBrief(p *cli.Page) {
-	if !v.crowded() {
-		p.Printf("chain    %s\n", v.Head.Chain)
-	}
-	p.Printf("entries  %d\n", v.Head.Size)
+	p.Printf("chain    %s\nentries  %d\n", v.Head.Chain, v.Head.Size)
 	v.printCatchUp(p)
 	final := v.Final
-	if v.crowded() { // the items say who is away, and what that blocks
+	if len(v.Health.Items) > 0 { // the items say who is away, and what that blocks
 		final.Problem = ""
 		final.Refusals = nil
 	}
@@ -133,7 +126,6 @@ func (v *clusterView) printActivity(p *cli.Page) {
 		}
 	}
 	for _, d := range v.Destinations {
-		d.AllWorkspaces = d.AllWorkspaces && !v.crowded()
 		d.print(p)
 	}
 }

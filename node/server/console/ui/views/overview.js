@@ -67,7 +67,7 @@ export function show(root, _, signal) {
 	function draw({ health, status }) {
 		nodes = health.nodes.sort(byName);
 		patch(error);
-		patch(top, headline(health), problems(health.problems));
+		patch(top, headline(health), problems(health));
 		patch(table, nodeTable(nodes, status));
 		patch(facts, finality(status, nodes), busiest(status));
 		patch(space, disks(nodes));
