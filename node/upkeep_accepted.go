@@ -17,8 +17,15 @@ const mostActs = 16
 func (u *upkeep) mend(ctx context.Context, reports []undelivered.Report) {
 	ctx, cancel := context.WithTimeout(ctx, reads.Optional)
 	defer cancel()
+	expiries := make(map[string]time.Time)
+	for _, t := range u.tokens.expired.With(u.store.view().Gates().Tokens()) {
+		if t.Expires != 0 {
+			expiries[t.ID] = time.Unix(0, t.Expires)
+		}
+	}
+	firstEvent := func(like chain.Filter) time.Time { return u.firstEvent(ctx, like, 0) }
 	for i := range reports {
-		reports[i].Mend(u.store.clock.Now(), func(like chain.Filter) time.Time { return u.firstEvent(ctx, like, 0) })
+		reports[i].Mend(undelivered.Evidence{Now: u.store.clock.Now(), Expired: expiries[reports[i].Token], FirstEvent: firstEvent})
 	}
 }
 

@@ -34,11 +34,19 @@ var (
 		CodeFinalityDelayed, CodeFinalityStalled, CodeForwardUnknown, CodeForwardFailing, CodeForwardLagging, CodeArchiveErasure,
 		CodeStandbyBehind, CodeBackupOverdue, CodeWebhookFailing,
 	}
+	// partOfAbsence has the problems of an absent member, or its replacement, that the remedy for the absence covers.
+	partOfAbsence = []Code{CodeNodeCrashing, CodeJoining, CodeCatchingUp, CodeVoterPending}
+	// shared has the warnings that several nodes usually have for one reason, although their remedies name each node.
+	shared = []Code{CodeNodeCutOff, CodeNodeReplaced, CodeStandbyBehind}
 )
 
 // items folds a cluster's problems, and puts first what the operator should do first.
 func items(c *cluster, problems []Problem) (out []Item) {
-	absent := c.absentees(problems)
+	away := slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return !c.isAbsence(p) })
+	isAway := func(node string) bool {
+		return slices.ContainsFunc(away, func(p Problem) bool { return p.Node == node })
+	}
+	absent := slices.DeleteFunc(slices.Clone(away), func(p Problem) bool { return !c.needsOnlyAStart(c.titled(p.Node)) })
 	outage := c.leader == nil && slices.ContainsFunc(problems, func(p Problem) bool { return p.Severity == Failure })
 	var sets [][]Problem
 	for _, p := range problems {
@@ -48,8 +56,9 @@ func items(c *cluster, problems []Problem) (out []Item) {
 			if p == absent[0] {
 				sets = append(sets, absent)
 			}
-		case len(absent) > 0 && slices.Contains(followAbsence, p.Code):
-		case outage && slices.Contains(followOutage, p.Code):
+		case len(away) > 0 && slices.Contains(followAbsence, p.Code):
+		case isAway(p.Node) && slices.Contains(partOfAbsence, p.Code):
+		case outage && slices.Contains(followOutage, p.Code) && !slices.Contains(away, p):
 		default:
 			sets = addAlike(sets, p)
 		}
@@ -83,16 +92,20 @@ func (i *Item) rank() int {
 	return 3
 }
 
-// absentees returns the problems of the members that no node reaches, and that need nothing but a start or a replacement.
-func (c *cluster) absentees(problems []Problem) (absent []Problem) {
-	for _, p := range problems {
-		n := c.titled(p.Node)
-		away := p.Code == CodeNodeDown || p.Code == CodeQuorumLost || p.Code == CodeStandbyBehind
-		if away && n != nil && !n.running && c.keepData(n.GetNodeId()) == "" {
-			absent = append(absent, p)
-		}
+// isAbsence reports whether a problem is that no node reaches a member.
+func (c *cluster) isAbsence(p Problem) bool {
+	n := c.titled(p.Node)
+	return n != nil && !n.running && slices.Contains([]Code{CodeNodeDown, CodeQuorumLost, CodeNodeReplaced, CodeStandbyBehind}, p.Code)
+}
+
+// needsOnlyAStart reports whether an absent member has the usual remedy, which it can share with others.
+func (c *cluster) needsOnlyAStart(n *node) bool {
+	if c.keepData(n.GetNodeId()) != "" {
+		return false
 	}
-	return absent
+	irreplaceable := c.blockingLoss() != nil || c.joinObstacle() != ""
+	hasSuccessor := c.replacement(n) != nil || c.standbyInPlaceOf(n) != nil || c.joinerNamed(n) != nil
+	return c.leader == nil || !irreplaceable && !hasSuccessor
 }
 
 // titled returns the node with a title, or nil. A lost node may share it with its replacement, and then comes first.
@@ -128,12 +141,13 @@ func (c *cluster) absenceItem(absent []Problem) Item {
 	return item
 }
 
-// addAlike adds a problem to the set of those that are like it, or as a new set.
+// addAlike adds a problem to the set of the other nodes that have it too, or as a new set.
 func addAlike(sets [][]Problem, p Problem) [][]Problem {
 	for i, set := range sets {
 		first := set[0]
-		// A warning keeps a remedy of its own.
-		if first.Code == p.Code && first.Severity == p.Severity && (first.Remedy == p.Remedy || p.Severity == Notice) {
+		otherNodes := p.Node != "" && !slices.ContainsFunc(set, func(q Problem) bool { return q.Node == "" || q.Node == p.Node })
+		oneRemedy := first.Remedy == p.Remedy || p.Severity == Notice || slices.Contains(shared, p.Code)
+		if first.Code == p.Code && first.Severity == p.Severity && otherNodes && oneRemedy {
 			sets[i] = append(set, p)
 			return sets
 		}
@@ -141,20 +155,15 @@ func addAlike(sets [][]Problem, p Problem) [][]Problem {
 	return append(sets, []Problem{p})
 }
 
-// alikeItem returns one item for problems with the same code, which has the first one's text and remedy.
+// alikeItem returns one item for a problem that some nodes have, with the first one's text and remedy.
 func alikeItem(set []Problem) Item {
 	item := Item{Problem: set[0], Count: len(set)}
-	var nodes []string
-	for _, p := range set {
-		nodes = append(nodes, p.Node)
+	var others []string
+	for _, p := range set[1:] {
+		others = append(others, p.Node)
 	}
-	nodes = distinct(nodes)
-	switch {
-	case len(set) == 1:
-	case len(nodes) == len(set) && !slices.Contains(nodes, ""):
-		item.Text += "; likewise " + list(nodes[1:], len(nodes))
-	default:
-		item.Text += fmt.Sprintf("; and %d more like this", len(set)-1)
+	if len(others) > 0 {
+		item.Text += "; likewise " + list(others, len(others))
 	}
 	if slices.ContainsFunc(set, func(p Problem) bool { return p.Remedy != item.Remedy }) {
 		item.Remedy += seeDetails

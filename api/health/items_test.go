@@ -61,6 +61,14 @@ func TestOneItemPerCause(t *testing.T) {
 			[]string{"warning: nE does not answer | Start it"},
 		},
 		{
+			"a node that keeps crashing", []Answer{said("A", "A", "AB", "ABC", func(s *exonodev1.StatusResponse) { s.Members[2].Crashes = 3 })}, "needs attention",
+			[]string{"nC does not answer | Start it, or restore its connection. If it keeps restarting, check its log"},
+		},
+		{
+			"two are cut off", []Answer{said("A", "A", "ABC", "ABCDE"), said("D", "", "DE", "ABCDE"), said("E", "", "DE", "ABCDE")}, "needs attention",
+			[]string{"nD runs, but is cut off from the leader nA; likewise nE | Check the network"},
+		},
+		{
 			"two of five", []Answer{said("A", "A", "ABC", "ABCDE")}, "stops if another node fails",
 			[]string{"warning: nD and nE do not answer | Start them"},
 		},

@@ -73,6 +73,9 @@ func runningOutGroup(r *exonodev1.RunningOut) string {
 	if nouns[r.GetWhat()] == "" { // each has a remedy of its own
 		return r.GetProblem()
 	}
+	if r.GetWhat() == "node_certificate" { // each sort has a remedy of its own
+		return fmt.Sprint(r.GetSubject(), r.GetWarning())
+	}
 	return fmt.Sprint(r.GetWhat(), r.GetWarning())
 }
 

@@ -72,8 +72,10 @@ func unrepaired(c *cluster) (out []Problem) {
 }
 
 // disks reports disks that are running out of space. The cluster is only degraded if one is about to fill.
+// The fullest comes first.
 func disks(c *cluster) (out []Problem) {
-	for _, s := range c.stores {
+	byRoom := func(a, b store) int { return cmp.Compare(a.GetDiskFree(), b.GetDiskFree()) }
+	for _, s := range slices.SortedStableFunc(slices.Values(c.stores), byRoom) {
 		free := s.GetDiskFree()
 		size := s.GetDiskSize()
 		left := s.GetDiskFullIn().AsDuration()

@@ -16,14 +16,6 @@ groups:
           summary: No node answers scrapes.
           description: Start the nodes, or check the scrape job, which must be named exonode.
 
-      - alert: ExonodeNodeDown
-        expr: up{job="exonode"} == 0 and on (job) max by (job) (up{job="exonode"}) == 1
-        for: 2m
-        labels: {severity: warning, code: node_down}
-        annotations:
-          summary: '{{ $labels.instance }} does not answer scrapes.'
-          description: Start the node, or restore its connection. If it keeps restarting, check its log and its memory limit.
-
       - alert: ExonodeNoLeader
         expr: max by (job) (exonode_has_leader{job="exonode"}) == 0
         for: 1m
@@ -31,6 +23,14 @@ groups:
         annotations:
           summary: No node knows a leader, so no event commits.
           description: Start a quorum of the voters. `exonode status` shows which are missing.
+
+      - alert: ExonodeNodeDown
+        expr: up{job="exonode"} == 0 and on (job) max by (job) (up{job="exonode"}) == 1 unless on (job) ALERTS{job="exonode", alertname="ExonodeNoLeader"}
+        for: 2m
+        labels: {severity: warning, code: node_down}
+        annotations:
+          summary: '{{ $labels.instance }} does not answer scrapes.'
+          description: Start the node, or restore its connection. If it keeps restarting, check its log and its memory limit.
 
       - alert: ExonodeNodeCrashing # every node counts for all members; the range covers moments when none runs
         expr: max by (job, member) (max_over_time(exonode_member_crashes{job="exonode"}[10m])) >= 2
@@ -48,7 +48,7 @@ groups:
           description: Check the network between the peer addresses. A new node must fetch the chain first.
 
       - alert: ExonodeDeadVoter # for a voter that is no longer a target
-        expr: exonode_members_dead_voters{job="exonode"} > 0 and exonode_is_leader{job="exonode"} == 1 unless on (job) ALERTS{job="exonode", alertname=~"ExonodeNodeDown|ExonodeNodeCutOff"}
+        expr: exonode_members_dead_voters{job="exonode"} > 0 and exonode_is_leader{job="exonode"} == 1 unless exonode_members_dead_voters{job="exonode"} <= on (job) group_left count by (job) (ALERTS{job="exonode", alertname=~"ExonodeNodeDown|ExonodeNodeCutOff"})
         for: 2m
         labels: {severity: warning, code: node_down}
         annotations:
@@ -244,8 +244,8 @@ groups:
           summary: A series in {{ $labels.location }} is overdue for deletion, and may have erased payloads.
           description: Run `exonode status`, which says why, and what to do.
 
-      - alert: ExonodeStandbyBehind
-        expr: max by (job) (exonode_standby_lag_seconds{job="exonode"}) > 5
+      - alert: ExonodeStandbyBehind # if a node is down, but no voter, that is the standby
+        expr: max by (job) (exonode_standby_lag_seconds{job="exonode"}) > 5 unless on (job) (ALERTS{job="exonode", alertname="ExonodeNodeDown"} unless on (job) exonode_members_dead_voters{job="exonode"} > 0)
         for: 2m
         labels: {severity: warning, code: standby_behind}
         annotations:

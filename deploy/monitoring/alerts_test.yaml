@@ -18,7 +18,6 @@ tests:
       - expr: *firing
         eval_time: 20m
         exp_samples:
-          - {labels: '{alertname="ExonodeNodeDown"}', value: 1}
           - {labels: '{alertname="ExonodeNoLeader"}', value: 1}
 
   - name: one node crashes once, and another keeps crashing; for a while, no node runs
@@ -348,3 +347,19 @@ tests:
     promql_expr_test:
       - {expr: ALERTS, eval_time: 80m, exp_samples: []}
       - {expr: *firing, eval_time: 100m, exp_samples: [{labels: '{alertname="ExonodeRunningOut"}', value: 1}]}
+
+  - name: a standby stops, and later two voters vanish from the targets
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x30}
+      - {series: 'up{job="exonode", instance="far"}', values: 0x30}
+      - {series: 'exonode_is_leader{job="exonode", instance="a"}', values: 1x30}
+      - {series: 'exonode_standby_lag_seconds{job="exonode", instance="a"}', values: 60+60x15 0x15}
+      - {series: 'exonode_members_dead_voters{job="exonode", instance="a"}', values: 0x15 2x15}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="ExonodeNodeDown"}', value: 1}]}
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="ExonodeNodeDown"}', value: 1}
+          - {labels: '{alertname="ExonodeDeadVoter"}', value: 1}

@@ -33,8 +33,9 @@ func authorityItems(in *Input) (items []Item) {
 			Remedy:  "Replace it with `exonode cluster rotate-authority`, and follow the steps that the command prints.",
 		})
 	}
+	behind := slices.DeleteFunc(slices.Clone(issuers), func(n Node) bool { return n.Authority.Name == current.Name })
 	for _, earlier := range current.Earlier {
-		if earlier.due(in.Now) && !earlier.over(in.Now) {
+		if earlier.due(in.Now) && !earlier.over(in.Now) && len(behind) == 0 { // the hosts come before the clients
 			items = append(items, Item{
 				What: NodeCertificate, Subject: "a replaced authority", Expires: earlier.Until,
 				Problem: fmt.Sprintf("a replaced certificate authority %s, and clients that still have its ca.crt can then reach no node", earlier.expiry(in.Now)),
@@ -42,7 +43,6 @@ func authorityItems(in *Input) (items []Item) {
 			})
 		}
 	}
-	behind := slices.DeleteFunc(slices.Clone(issuers), func(n Node) bool { return n.Authority.Name == current.Name })
 	if len(behind) == 0 {
 		return items
 	}

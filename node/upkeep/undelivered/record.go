@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -14,6 +15,8 @@ const (
 	ongoing = 5 * time.Minute
 	// maxRows limits the record. Beyond it, the rows with the oldest refusals are forgotten.
 	maxRows = 1024
+	// maxKinds limits Refusal.EarlierKinds.
+	maxKinds = 8
 )
 
 // Refusal is one or more deliveries that have failed for the same reason.
@@ -33,6 +36,8 @@ type Refusal struct {
 	Token     string `json:"token,omitempty"`
 	Workspace string `json:"workspace,omitempty"`
 	Kind      string `json:"kind,omitempty"`
+	// EarlierKinds has other kinds that were unknown, separated by spaces.
+	EarlierKinds string `json:"earlier_kinds,omitempty"`
 }
 
 // cause tells the refusals of one sender and reason from the others.
@@ -45,6 +50,12 @@ func (r *Refusal) add(later Refusal) {
 	if later.Workspace == "" {
 		later.Workspace = r.Workspace
 		later.Kind = r.Kind
+	}
+	if later.Reason == UnknownKind {
+		kinds := strings.Fields(r.Kind + " " + later.EarlierKinds + " " + r.EarlierKinds)
+		slices.Sort(kinds)
+		kinds = slices.DeleteFunc(slices.Compact(kinds), func(kind string) bool { return kind == later.Kind })
+		later.EarlierKinds = strings.Join(kinds[:min(len(kinds), maxKinds)], " ")
 	}
 	*r = later
 }

@@ -150,7 +150,10 @@ func TestMend(t *testing.T) {
 	of := func(reason Reason) Refusal {
 		return Refusal{Principal: "shop", Reason: reason, Events: 2, Workspace: "eu", Kind: "order.placed"}
 	}
-	// The refusals were at 10 and 60 seconds.
+	twoKinds := of(UnknownKind)
+	twoKinds.Kind = refund.Kind
+	twoKinds.add(of(UnknownKind))
+	// The token expired at 2 seconds, and the refusals were at 10 and 60.
 	for _, test := range []struct {
 		name    string
 		refusal Refusal
@@ -162,6 +165,10 @@ func TestMend(t *testing.T) {
 		{"accepted since", of(UnknownKind), []chain.Header{order(5), order(70)}, 80, true},
 		{"another kind", of(UnknownKind), []chain.Header{refund}, 80, false},
 		{"any kind shows a new token", of(CredentialExpired), []chain.Header{refund}, 80, true},
+		{"another job has a valid token", of(CredentialExpired), []chain.Header{order(5), order(70)}, 3600, false},
+		{"a mistyped kind, a day later", of(UnknownKind), []chain.Header{refund}, 60 + 86400, true},
+		{"only the last of two kinds", twoKinds, []chain.Header{order(70)}, 80, false},
+		{"both kinds", twoKinds, []chain.Header{order(70), refund}, 80, true},
 		{"another sender", of(CredentialExpired), []chain.Header{stranger}, 80, false},
 		{"some events are bad", of(Invalid), []chain.Header{order(30), order(70)}, 80, false},
 		{"none was bad for five minutes", of(Invalid), []chain.Header{order(30), order(70)}, 360, true},
@@ -171,14 +178,14 @@ func TestMend(t *testing.T) {
 	} {
 		r := Report{Refusal: test.refusal, First: at(10), Last: at(60)}
 		r.describe(at(test.now))
-		r.Mend(at(test.now), func(like chain.Filter) time.Time {
+		r.Mend(Evidence{Now: at(test.now), Expired: at(2), FirstEvent: func(like chain.Filter) time.Time {
 			for _, h := range test.chain {
 				if like.Match(&h) {
 					return time.Unix(0, h.Time)
 				}
 			}
 			return time.Time{}
-		})
+		}})
 		if r.Accepted.IsZero() == test.mended || (r.Remedy == "") != test.mended {
 			t.Errorf("%s: %+v", test.name, r)
 		}

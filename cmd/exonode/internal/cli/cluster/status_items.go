@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,17 +13,19 @@ import (
 // screenLines is the length to which the status shortens itself if it has items.
 const screenLines = 24
 
-// dispensable has the labels of the facts that make room for items, in that order. If something is wrong with one, an
-// item says so.
-var dispensable = []string{"chain", "busiest", "space", "archive", "rules", "index", "standby", "forward", "waiting", "backup"}
+// dispensable matches the lines of facts that make room for items, in that order. They have nothing to report, or an
+// item reports it.
+var dispensable = []string{
+	`chain    .*`, `busiest  .*`, `space    .*`, `archive  .*`, `rules    version \d+`, `waiting  0 requests, 0 reviews .*`, `standby  .*`, `forward  .*`,
+}
 
 // printOnScreen prints the items and then the facts, below the summary's line.
 func printOnScreen(p *cli.Page, items []health.Item, facts string) {
 	room := func() int { return screenLines - 1 - strings.Count(facts, "\n") }
 	needed := 1 + linesOf(items, len(items), len(items))
-	for _, label := range dispensable {
+	for _, line := range dispensable {
 		if len(items) > 0 && room() < needed {
-			facts = regexp.MustCompile(`(?m)^`+fmt.Sprintf("%-9s", label)+`.*\n(?: .*\n)*`).ReplaceAllString(facts, "")
+			facts = regexp.MustCompile(`(?m)^`+line+`\n(?: .*\n)*`).ReplaceAllString(facts, "")
 		}
 	}
 	printItems(p, items, room())
@@ -47,20 +48,16 @@ func printRemedy(p *cli.Page, remedy string) {
 	}
 }
 
-// printItems prints the items in at most some lines, if that is possible. Later notices lose their remedies first, and
-// then share one line. Failures, warnings and the first item always have theirs.
+// printItems prints the items in at most some lines, if that is possible. Later items lose their remedies first, and
+// then share one line. The first one always has its remedy.
 func printItems(p *cli.Page, items []health.Item, room int) {
 	if len(items) == 0 {
 		return
 	}
 	spaced := linesOf(items, len(items), len(items))+len(items) <= room
 	shown, advised := len(items), len(items)
-	least := 1
-	for least < len(items) && items[least].Severity != health.Notice {
-		least++
-	}
-	for !spaced && 1+linesOf(items, shown, advised) > room && shown > least {
-		if advised > least {
+	for !spaced && 1+linesOf(items, shown, advised) > room && shown > 1 {
+		if advised > 1 {
 			advised--
 		} else {
 			shown--
@@ -115,5 +112,5 @@ func omitted(items []health.Item) string {
 			codes = append(codes, code)
 		}
 	}
-	return "`exonode status --details` has all remedies, and " + plural.Of(len(items), "further notice") + " [" + strings.Join(codes, "] [") + "]"
+	return "`exonode status --details` has all remedies, and " + plural.Of(len(items), "further item") + " [" + strings.Join(codes, "] [") + "]"
 }

@@ -25,7 +25,7 @@ func TestStatusFitsAScreen(t *testing.T) {
 		text := cli.Render(v.print)
 		want := []string{"Remedy 0.", fmt.Sprintf("Remedy %d.", min(i, 4)), "\nleader ", "\nn4 "}
 		if i > 4 {
-			want[1] = "Remedy 1."
+			want[1] = "Remedy 0."
 			want = append(want, "status --details")
 		}
 		for _, item := range v.Health.Items {

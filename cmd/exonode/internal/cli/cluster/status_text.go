@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -88,9 +89,12 @@ func (v *clusterView) printBrief(p *cli.Page) {
 	p.Printf("chain    %s\nentries  %d\n", v.Head.Chain, v.Head.Size)
 	v.printCatchUp(p)
 	final := v.Final
-	if len(v.Health.Items) > 0 { // the items say who is away, and what that blocks
-		final.Problem = ""
-		final.Refusals = nil
+	final.Problem = "" // an item has it, or its cause
+	final.Refusals = maps.Clone(final.Refusals)
+	for _, m := range v.Members {
+		if !m.Answers {
+			delete(final.Refusals, m.ID)
+		}
 	}
 	final.print(p, v.name)
 	v.printRules(p)
