@@ -14,6 +14,8 @@ from . import _json, _workspaces
 from ._errors import EncodingError
 from ._workspaces import NOT_GIVEN, AllWorkspaces, NotGiven
 
+_BYTES = (bytes, bytearray, memoryview)
+
 
 def new_id() -> str:
     return uuid.uuid4().hex
@@ -52,8 +54,10 @@ class Encoded:
 def encode(event: Event, workspace: str, source: str) -> Encoded:
     """Raises an EncodingError that names the event, whatever is wrong with its fields."""
     try:
-        text = _text(event, workspace, source)
-        return Encoded(_json.label(event.id, "id"), str(_workspace(event, workspace)), text)
+        time = None if event.time is None else _time_text(event.time)
+        id = _json.label(event.id, "id")
+        text = _text(event, id, time, workspace, source)
+        return Encoded(id, str(_workspace(event, workspace)), text)
     except EncodingError as error:
         error.id = str(event.id)
         raise
@@ -69,8 +73,9 @@ def check_saveable(event: Event, encoded: Encoded) -> None:
         _workspaces.checked(_workspace(event, encoded.workspace))
         if not encoded.id or not event.kind or not isinstance(event.kind, str):
             raise EncodingError("an event needs a kind and an ID, as texts that aren't empty")
-        if not all(isinstance(cause, int) and not isinstance(cause, bool) and cause >= 0 for cause in event.causes):
-            raise EncodingError(f"causes is {event.causes!r}: want the sequences of entries")
+        for cause in event.causes:
+            if not isinstance(cause, int) or isinstance(cause, bool) or cause < 0:
+                raise EncodingError(f"causes is {event.causes!r}: want the sequences of entries")
         for name in event.attributes or ():
             if not re.fullmatch("[a-z0-9]+", str(name)):
                 raise EncodingError(f"the attribute {name!r} may have only a-z and 0-9 in its name")
@@ -83,26 +88,33 @@ def _workspace(event: Event, default: str) -> object:
     return _json.simpler(event.workspace or (event.attributes or {}).get("workspace", default))
 
 
-def _text(event: Event, workspace: str, source: str) -> str:
-    if not isinstance(event.time, (datetime, type(None))):
-        raise EncodingError(f"time has the type {type(event.time).__name__}: want a datetime")
-    if event.time is not None and event.time.utcoffset() is None:
+def _time_text(time: object) -> str:
+    if not isinstance(time, datetime):
+        raise EncodingError(f"time has the type {type(time).__name__}: want a datetime")
+    if time.utcoffset() is None:
         raise EncodingError("time has no time zone: use datetime.now(timezone.utc), or astimezone()")
-    members = {"specversion": "1.0", "type": event.kind, "id": _json.label(event.id, "id"), "time": event.time,
-               "subject": event.subject, "causes": ",".join(map(str, event.causes)) or None,
-               "data": None, "data_base64": None}
+    return time.isoformat()
+
+
+def _text(event: Event, id: str, time: str | None, workspace: str, source: str) -> str:
+    members: dict[str, Any] = {"specversion": "1.0", "type": event.kind, "id": id, "time": time, "subject": event.subject,
+                               "causes": ",".join(map(str, event.causes)) or None, "data": None, "data_base64": None}
     if event.actor is not None:
         members["authid"] = _json.label(event.actor, "actor")
     if not isinstance(event.workspace, NotGiven):
         if not event.workspace or isinstance(event.workspace, AllWorkspaces):
             raise EncodingError(f"workspace is {event.workspace!r}: name one, or omit it to use the client's")
         members["workspace"] = event.workspace
-    attributes = {**({} if event.workspace else {"workspace": workspace}), "source": source, **(event.attributes or {})}
-    if taken := members.keys() & attributes.keys():
-        raise EncodingError(f"attributes has {min(taken)}, which the event's own fields set")
-    if isinstance(event.data, (bytes, bytearray, memoryview)):
+    if event.attributes:
+        attributes = {**event.attributes}
+        if taken := members.keys() & attributes.keys():
+            raise EncodingError(f"attributes has {min(taken)}, which the event's own fields set")
+        members.update(attributes)
+    members.setdefault("workspace", workspace)
+    members.setdefault("source", source)
+    if isinstance(event.data, _BYTES):
         members["data_base64"] = base64.b64encode(event.data).decode()
-        attributes.setdefault("datacontenttype", "application/octet-stream")
+        members.setdefault("datacontenttype", "application/octet-stream")
     elif event.data is not None:
         members["data"] = _json.encode(event.data, "data")
-    return _json.encode({name: value for name, value in {**members, **attributes}.items() if value is not None})
+    return _json.encode({name: value for name, value in members.items() if value is not None})

@@ -35,6 +35,18 @@ func TestNoImportCircle(t *testing.T) {
 	}
 }
 
+// TestEncoding checks the exact bytes of generated values, and the errors for those that JSON can't hold.
+func TestEncoding(t *testing.T) {
+	program := python(t)
+	t.Parallel()
+	readClient(t)
+	cmd := exec.CommandContext(t.Context(), program, "-B", filepath.Join(clientDir, "tests/test_encoding.py"))
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "PYTHONPATH=" + clientDir}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // TestClient uses each part of the Python client once, from the checkout. .ci/nightly python-client has the other tests.
 func TestClient(t *testing.T) {
 	program := python(t)
