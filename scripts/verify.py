@@ -11,12 +11,13 @@
 
 This program follows docs/FORMAT.md section by section. It shares no code with
 Exonode. It needs Python 3.9 and two files in the same directory: signatures.py verifies the signatures of checkpoints
-and events, and primitives.py contains BLAKE3, Ed25519 and CBOR.
+and events, and primitives.py contains BLAKE3, Ed25519, CBOR and a map on disk.
 
 Exit status: 0 if everything is valid, 1 if verification failed (the message names the entry), 2 if the command line is
 invalid or a file can't be read, 5 if the check of an extract is inconclusive.
 
 A successful check of an extract remembers keys and hashes, in exonode/verified in your configuration directory.
+While it runs, the program keeps about 500 bytes per entry in temporary files, and a copy of any input from a pipe.
 
 It does not check:
   - that verdicts follow from the policy. Use `exonode verify`, since section 9 has no rules of evaluation;
@@ -39,9 +40,9 @@ from __future__ import annotations
 
 import argparse
 import base64
-import bisect
 import calendar
 import codecs
+import collections
 import contextlib
 import datetime
 import hashlib
@@ -55,10 +56,10 @@ import tempfile
 import time
 import zlib
 from collections.abc import Collection, Iterator
-from typing import Any, BinaryIO, Callable, NamedTuple, Optional
+from typing import IO, Any, BinaryIO, Callable, NamedTuple, Optional
 
-from primitives import (AsWritten, Bad, Table, base64_bytes, blob, cbor, derive_key, encoded, is_map, json_object, need,
-                        no_constant, several, some, text, uint, utf8)
+from primitives import (AsWritten, Bad, Stored, T, Table, base64_bytes, blob, cbor, derive_key, derive_keys, encoded, is_map,
+                        json_object, need, no_constant, several, some, text, uint, utf8)
 from signatures import CLUSTER, Clients, Fields, Note, Policy, SignedByRetired, Step, Voters, event_digest, event_of
 
 
@@ -68,10 +69,13 @@ from signatures import CLUSTER, Clients, Fields, Note, Policy, SignedByRetired, 
 A, O = True, False
 
 
+EXTENSION_NAME, EXTENSION_NUMBER, EXTENSION_TEXT = text(1, 20, "[a-z0-9]*"), uint(-2**31, 2**31 - 1), text(0, 4096)
+
+
 def extensions(v: Any) -> bool:
     def value(x: Any) -> bool:
-        return type(x) is bool or uint(-2**31, 2**31 - 1)(x) or text(0, 4096)(x)
-    return (type(v) is dict and 1 <= len(v) <= 64 and all(text(1, 20, "[a-z0-9]*")(key) and value(v[key]) for key in v)
+        return type(x) is bool or EXTENSION_NUMBER(x) or EXTENSION_TEXT(x)
+    return (type(v) is dict and 1 <= len(v) <= 64 and all(EXTENSION_NAME(key) and value(v[key]) for key in v)
             and sum(len(x.encode()) for item in v.items() for x in item if type(x) is str) <= 16384)
 
 
@@ -155,12 +159,39 @@ def with_names(header: Fields, envelope: Fields, beside: Optional[Fields]) -> Fi
 
 # --- Section 4: hashes.
 
+HEADER_CONTEXT = "exonode 2026 v1 chain entry header"
+ENVELOPE_CONTEXT = "exonode 2026 v1 chain entry envelope"
+BATCH_ENTRIES, BATCH_BYTES = 4096, 4 << 20
+
+
 def header_hash(header: bytes) -> bytes:
-    return derive_key("exonode 2026 v1 chain entry header", header)
+    return derive_key(HEADER_CONTEXT, header)
 
 
 def envelope_hash(envelope: bytes) -> bytes:
-    return derive_key("exonode 2026 v1 chain entry envelope", envelope)
+    return derive_key(ENVELOPE_CONTEXT, envelope)
+
+
+class Hashes(NamedTuple):
+    """The hashes of an entry. An absent envelope counts as an empty one."""
+    header: bytes
+    envelope: bytes
+
+
+def with_hashes(entries: Iterator[tuple[T, bytes, bytes, int]]) -> Iterator[tuple[T, Hashes]]:
+    """Takes entries, each with its header, its envelope and its size in memory. It reads ahead, to hash many at once."""
+    while True:
+        batch, headers, envelopes, size = [], [], [], 0
+        for item, header, envelope, item_size in entries:
+            batch.append(item)
+            headers.append(header)
+            envelopes.append(envelope)
+            size += item_size
+            if len(batch) == BATCH_ENTRIES or size >= BATCH_BYTES:
+                break
+        if not batch:
+            return
+        yield from zip(batch, map(Hashes, derive_keys(HEADER_CONTEXT, headers), derive_keys(ENVELOPE_CONTEXT, envelopes)))
 
 
 # --- Sections 5 and 6: the tree of RFC 6962, and its proofs.
@@ -173,11 +204,20 @@ def node_hash(left: bytes, right: bytes) -> bytes:
     return hashlib.sha256(b"\1" + left + right).digest()
 
 
-def tree_root(leaves: list[bytes]) -> bytes:
-    if len(leaves) < 2:
-        return leaves[0] if leaves else hashlib.sha256().digest()
-    left = 1 << (len(leaves) - 1).bit_length() - 1  # the largest power of two below the number of leaves
-    return node_hash(tree_root(leaves[:left]), tree_root(leaves[left:]))
+Subtrees = list[tuple[int, bytes]]  # a tree as its largest full subtrees, each with its number of leaves and its root
+
+
+def append_subtree(subtrees: Subtrees, leaves: int, root: bytes) -> None:
+    while subtrees and subtrees[-1][0] == leaves:
+        leaves, root = 2 * leaves, node_hash(subtrees.pop()[1], root)
+    subtrees.append((leaves, root))
+
+
+def root_of_subtrees(subtrees: Subtrees) -> bytes:
+    roots = [root for _, root in subtrees] or [hashlib.sha256().digest()]
+    while len(roots) > 1:
+        roots[-2:] = [node_hash(*roots[-2:])]
+    return roots[0]
 
 
 def root_of_proof(leaf: bytes, index: int, size: int, proof: list[bytes]) -> bytes:
@@ -186,7 +226,7 @@ def root_of_proof(leaf: bytes, index: int, size: int, proof: list[bytes]) -> byt
     need((size > 1) == (len(proof) > 0), "the proof has the wrong number of hashes")
     if size == 1:
         return leaf
-    left = 1 << (size - 1).bit_length() - 1
+    left = 1 << (size - 1).bit_length() - 1  # the largest power of two below the size
     if index < left:
         return node_hash(root_of_proof(leaf, index, left, proof[:-1]), proof[-1])
     return node_hash(proof[-1], root_of_proof(leaf, index - left, size - left, proof[:-1]))
@@ -206,46 +246,60 @@ def roots_of_proof(old: int, size: int, known: Optional[bytes], proof: list[byte
     return node_hash(proof[-1], before), node_hash(proof[-1], after)
 
 
-# --- Section 7: exports. Records are (sequence, header, envelope or None, beside or None). The trailer is kept in its
-# encoded form, with a function that encodes the expected trailer.
+# --- Section 7: exports. They are read record by record.
+
+class Record(NamedTuple):
+    sequence: int
+    header: bytes
+    envelope: Optional[bytes]
+    beside: Optional[bytes]
+    shown: Optional[str] = None  # the names in its readable view
+
+    def size(self) -> int:
+        return len(self.header) + len(self.envelope or b"") + len(self.beside or b"") + len(self.shown or "")
+
 
 class Export(NamedTuple):
     chain: bytes
     start: int
-    records: list[tuple[Any, ...]]
-    trailer: bytes
-    write_trailer: Callable[..., bytes]
-    shown: dict[int, str] = {}  # the names in each readable view
+    size: int
+    read_record: Callable[[int], Record]  # reads the next one, which should have this sequence
+    read_trailer: Callable[[], bytes]  # returns it in its encoded form
+    write_trailer: Callable[..., bytes]  # encodes the expected trailer
 
 
+MAGIC = b"exonode-export/1\n"
 INFO = {0: ("chain id", A, blob(16, 16)), 1: ("from", A, uint()), 2: ("to", A, uint()),
         3: ("start", O, lambda v: type(v) is dict)}
 RECORD = {0: ("sequence", A, uint()), 1: ("header", A, blob()), 2: ("envelope", O, blob(1)), 3: ("beside", O, blob(1))}
 
 
-def read_export(data: bytes) -> Export:
-    magic = b"exonode-export/1\n"
-    need(not data.startswith(b"c2sp.org/tlog-proof"), "this is a receipt: use --receipt FILE with --trust FILE")
-    return read_frames(data, len(magic)) if data.startswith(magic) else read_lines(data)
+def read_export(file: BinaryIO) -> Export:
+    first = file.readline()
+    need(not first.startswith(b"c2sp.org/tlog-proof"), "this is a receipt: use --receipt FILE with --trust FILE")
+    return read_frames(file) if first == MAGIC else read_lines(first, file)
 
 
-def read_frames(data: bytes, at: int) -> Export:
+def read_frames(file: BinaryIO) -> Export:
     def frame() -> bytes:
-        nonlocal at
-        size = int.from_bytes(data[at: at + 4], "big")
-        need(size <= 67108864 and at + 4 + size <= len(data), "a frame is truncated")
-        at += 4 + size
-        return data[at - size: at]
+        prefix = file.read(4)
+        size = int.from_bytes(prefix, "big")
+        data = file.read(size) if size <= 67108864 else b""
+        need(len(prefix) == 4 and len(data) == size, "a frame is truncated")
+        return data
+
+    def record(_: int) -> Record:
+        return Record(*fields("record", frame(), RECORD).values())
+
+    def trailer() -> bytes:
+        data = frame()
+        rest = sum(map(len, chunks(file)))
+        need(rest == 0, "there are %d bytes after the trailer", rest)
+        return data
 
     chain, start, size, edge = fields("info", frame(), INFO).values()
     need((start > 0) == (edge is not None), "it has a starting point if and only if it begins after entry 0")
-    records = []
-    for sequence in range(start, size):
-        with entry(sequence):
-            records.append(tuple(fields("record", frame(), RECORD).values()))
-    trailer = frame()
-    need(at == len(data), "there are %d bytes after the trailer", len(data) - at)
-    return Export(chain, start, records, trailer, lambda *values: encoded(dict(enumerate(values))))
+    return Export(chain, start, size, record, trailer, lambda *values: encoded(dict(enumerate(values))))
 
 
 NUMBER, BASE64 = "(0|[1-9][0-9]{0,19})", "([A-Za-z0-9+/]*=*)"
@@ -255,26 +309,33 @@ ENTRY_LINE = (r'\{"sequence":%s,"header":"%s"(?:,"envelope":"%s")?(?:,"beside":"
               % (NUMBER, BASE64, BASE64, BASE64))
 
 
-def read_lines(data: bytes) -> Export:
-    lines = iter(data.split(b"\n"))
-
-    def line(pattern: str) -> tuple[Any, ...]:
-        match = re.fullmatch(pattern, utf8(next(lines, b""), "the line"))
+def read_lines(first: bytes, file: BinaryIO) -> Export:
+    def members(pattern: str, line: bytes) -> tuple[Any, ...]:
+        match = re.fullmatch(pattern, utf8(line.removesuffix(b"\n"), "the line"))
         return some(match, "a line is missing or not in the canonical form").groups()
 
-    chain, start, size, edge = line(INFO_LINE)
+    def record(sequence: int) -> Record:
+        number, header, envelope, beside, view = members(ENTRY_LINE, file.readline())
+        need(int(number) == sequence, "entry %s is in its place", number)
+        shown = shown_names(view) if view else None
+        header, envelope, beside = (None if part is None else base64_bytes(part) for part in (header, envelope, beside))
+        return Record(sequence, header, envelope, beside, shown)
+
+    def trailer() -> bytes:
+        line = file.readline()
+        need(line.endswith(b"\n") and not file.read(1), "the last line has no newline, or data follows it")
+        return line[:-1]
+
+    chain, start, size, edge = members(INFO_LINE, first)
     need((start != "0") == (edge is not None), "it has a starting point if and only if it begins after entry 0")
-    records, shown = [], {}
-    for sequence in range(int(start), int(size)):
+    return Export(bytes.fromhex(chain), int(start), int(size), record, trailer, trailer_line)
+
+
+def records_of(export: Export) -> Iterator[Record]:
+    for sequence in range(export.start, export.size):
         with entry(sequence):
-            number, header, envelope, beside, view = line(ENTRY_LINE)
-            need(int(number) == sequence, "entry %s is in its place", number)
-            if view:
-                shown[sequence] = shown_names(view)
-            records.append((int(number), *(part and base64_bytes(part) for part in (header, envelope, beside))))
-    trailer = next(lines, b"")
-    need(list(lines) == [b""], "the last line has no newline, or data follows it")
-    return Export(bytes.fromhex(chain), int(start), records, trailer, trailer_line, shown)
+            record = export.read_record(sequence)
+        yield record
 
 
 def shown_names(view: str) -> str:
@@ -530,64 +591,105 @@ SEALED = {
 }
 
 
-@contextlib.contextmanager
-def entry(sequence: Optional[int]) -> Iterator[None]:
-    """Attributes errors inside the block to this entry, unless they name another one."""
-    try:
-        yield
-    except Bad as bad:
-        if bad.entry is None:
-            bad.entry = sequence
-        raise
+class entry:
+    """Attributes errors inside a `with` block to this entry, unless they name another one."""
+
+    def __init__(self, sequence: Optional[int]) -> None:
+        self.sequence = sequence
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _type: object, error: Optional[BaseException], _traceback: object) -> None:
+        if isinstance(error, Bad) and error.entry is None:
+            error.entry = self.sequence
+
+
+class Verified(NamedTuple):
+    """What later steps need of an entry."""
+    header: bytes
+    redactable: bool
+    subtree: bytes  # the root of the largest full subtree that ends with it
 
 
 class Chain:
     """The state of the verified part of the chain."""
 
-    def __init__(self) -> None:
-        self.head, self.time, self.root = bytes(32), 0, b""
+    def __init__(self, chain_id: bytes) -> None:
+        self.id = chain_id
+        self.size, self.head, self.time = 0, bytes(32), 0
         self.epoch: Optional[int] = None
-        self.headers: list[bytes] = []
-        self.leaves: list[bytes] = []
-        self.redactable: list[bool] = []  # for each entry, whether it may be redacted
-        self.missing: dict[int, Absent] = {}
+        self.subtrees: Subtrees = []
+        self.entries: Stored[int, Verified] = Stored()
+        self.missing: Stored[int, Absent] = Stored()
         self.retention, self.redacted, self.expired = Retention(), 0, 0
         self.losses: list[tuple[int, int, int]] = []  # first and last entry, and the entry that records the loss
         self.lost = 0
-        self.used: dict[tuple[Any, ...], int] = {}  # the entry with an event's workspace, source and id
+        self.used: Stored[bytes, int] = Stored()  # the entry with an event's workspace, source and id, by their hash
         self.clients, self.signatures = Clients(), 0
         self.voters, self.checkpoints = Voters(), 0
         self.tallies = Tallies()
 
+    def root_at(self, size: int) -> bytes:
+        """Returns the root of the tree over the first entries. Each bit of the size stands for one full subtree."""
+        subtrees: Subtrees = []
+        while size:
+            leaves = size & -size  # the lowest bit
+            subtrees.insert(0, (leaves, self.entries[size - 1].subtree))
+            size -= leaves
+        return root_of_subtrees(subtrees)
+
+
+class BrokenLink(Bad):
+    """An entry's link is not the hash of the previous entry. Either of the two may have been changed."""
+
+    def __init__(self, digest: bytes) -> None:
+        super().__init__("its link does not match the hash of the previous entry")
+        self.digest = digest  # of the later one
+
 
 def verify_chain(export: Export) -> Chain:
+    """Reads and verifies an export. It reports a fault in the file's form first, even if an earlier entry is invalid."""
+    chain = Chain(export.chain)
+    records = records_of(export)
+    hashed = with_hashes((r, r.header, r.envelope or b"", r.size()) for r in records)
+    invalid: Optional[Bad] = None
+    following: Optional[Record] = None
+    if export.start == 0:
+        for record, digests in hashed:
+            try:
+                with entry(chain.size):
+                    verify_entry(chain, record, digests)
+            except Bad as bad:
+                invalid = bad
+                following, _ = next(hashed, (None, None))
+                break
+    for _record in records:
+        pass
+    trailer = export.read_trailer()
     need(export.start == 0, "the export begins with entry %d; use an export that begins with entry 0", export.start)
-    chain = Chain()
-    for sequence, record in enumerate(export.records):
-        with entry(sequence):
-            verify_entry(chain, export, sequence, *record)
+    if isinstance(invalid, BrokenLink) and confirms(following, trailer, invalid.digest):  # 3
+        raise Bad("its hash does not match the link of the next entry", chain.size - 1)
+    if invalid:
+        raise invalid
     for sequence, gone in chain.missing.items():  # 16
         if not any(covers(sweep, sequence, gone) for sweep in reversed(chain.retention.sweeps)):
             raise Bad("its envelope is missing, but no redaction names it, and no sweep covers it", sequence)
     chain.expired += len(chain.missing)
-    size, chain.root = len(chain.leaves), tree_root(chain.leaves)
-    with entry(size - 1 if size else None):
-        need(export.trailer == export.write_trailer(size, chain.head, chain.time, chain.root),  # 17
+    with entry(chain.size - 1 if chain.size else None):
+        need(trailer == export.write_trailer(chain.size, chain.head, chain.time, chain.root_at(chain.size)),  # 17
              "the size, hash, time or root in the trailer does not match the chain")
     return chain
 
 
-def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encoded_header: bytes,
-                 encoded_envelope: Optional[bytes], encoded_beside: Optional[bytes]) -> None:
-    need(number == sequence, "its record has sequence %d", number)  # 1
-    header = decode_header(encoded_header)  # 2
-    digest = header_hash(encoded_header)
+def verify_entry(chain: Chain, record: Record, digests: Hashes) -> None:
+    sequence = chain.size
+    need(record.sequence == sequence, "its record has sequence %d", record.sequence)  # 1
+    header = decode_header(record.header)  # 2
     if header["previous"] != chain.head:  # 3
         need(sequence > 0, "entry 0 links to a previous entry")
-        if next_names(export, sequence, digest):
-            raise Bad("its hash does not match the link of the next entry", sequence - 1)
-        raise Bad("its link does not match the hash of the previous entry")
-    need(header["chain id"] == export.chain, "it belongs to another chain")  # 4
+        raise BrokenLink(digests.header)
+    need(header["chain id"] == chain.id, "it belongs to another chain")  # 4
     need(header["sequence"] == sequence, "its header has sequence %d", header["sequence"])
     need(all(cause < sequence for cause in header["causes"] or ()), "it names a cause that is not an earlier entry")
     system = header["workspace"] == "system"
@@ -605,16 +707,16 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
     need(header["time"] > chain.time or kind == "chain.recover", "its time is not after the previous entry's")  # 7
     envelope: Fields = {}  # entries in workspace system always have it
     beside: Optional[Fields] = None
-    if encoded_envelope is not None:  # 8
-        envelope = checked_envelope(header, encoded_envelope)
+    if record.envelope is not None:  # 8
+        envelope = checked_envelope(header, record.envelope, digests.envelope)
     else:  # 9
         need(not system, "its envelope is missing, but entries in workspace system can't be redacted")
         chain.missing[sequence] = absent(header, kind, envelope)
-    if encoded_beside is not None:  # 10
-        beside = checked_beside(kind, envelope, encoded_beside)
+    if record.beside is not None:  # 10
+        beside = checked_beside(kind, envelope, record.beside)
     header = with_names(header, envelope, beside)
-    if sequence in export.shown:
-        need(export.shown[sequence] == names_text(header["subject"], header["extensions"] or {}),
+    if record.shown is not None:
+        need(record.shown == names_text(header["subject"], header["extensions"] or {}),
              "its readable view has another subject or actor than its bytes")
     if beside:
         need(json_object(envelope["payload"]).get("digest")  # section 9, requests
@@ -623,12 +725,10 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
     elif kind == "governance.escalate":
         chain.missing[sequence] = absent(header, kind, envelope)
     use_ids(chain, header, kind, envelope)
-    chain.redactable.append(not system or kind == "governance.escalate")
     if kind == "chain.redact":  # 11
         target = redaction_target(sequence, envelope)
-        need(chain.redactable[target], "it redacts entry %d, but entries in workspace system can't be redacted", target)
-        chain.redacted += target in chain.missing
-        chain.missing.pop(target, None)
+        need(chain.entries[target].redactable, "it redacts entry %d, but entries in workspace system can't be redacted", target)
+        chain.redacted += chain.missing.pop(target) is not None
     if kind == "chain.loss":  # 11, and section 9, losses
         record_loss(chain, sequence, envelope)
     if kind == "chain.recover":  # 12
@@ -647,10 +747,11 @@ def verify_entry(chain: Chain, export: Export, sequence: int, number: int, encod
     if kind in ("chain.genesis", "chain.recover", "auth.key.register", "auth.key.revoke"):
         chain.clients.learn(kind, envelope)
     chain.retention.learn(header, kind, envelope)  # section 9, expiry
-    chain.tallies.learn(header, kind, encoded_header)  # section 9, tallies
-    chain.headers.append(encoded_header)  # 15
-    chain.leaves.append(leaf_hash(encoded_header))
-    chain.head, chain.time, chain.epoch = digest, header["time"], header["epoch"]
+    chain.tallies.learn(header, kind, record.header)  # section 9, tallies
+    append_subtree(chain.subtrees, 1, leaf_hash(record.header))  # 15
+    chain.entries[sequence] = Verified(record.header, not system or kind == "governance.escalate", chain.subtrees[-1][1])
+    chain.size += 1
+    chain.head, chain.time, chain.epoch = digests.header, header["time"], header["epoch"]
 
 
 def redaction_target(sequence: int, envelope: Fields) -> int:
@@ -680,8 +781,7 @@ def record_loss(chain: Chain, sequence: int, envelope: Fields) -> None:
     for lost in lost_ranges(sequence, envelope):
         chain.losses.append((lost[0], lost[-1], sequence))
         for n in lost:
-            if n in chain.missing:
-                gone = chain.missing.pop(n)
+            if gone := chain.missing.pop(n):
                 expired = any(covers(sweep, n, gone) for sweep in chain.retention.sweeps)
                 chain.expired, chain.lost = chain.expired + expired, chain.lost + (not expired)
 
@@ -689,9 +789,11 @@ def record_loss(chain: Chain, sequence: int, envelope: Fields) -> None:
 def use_ids(chain: Chain, header: Fields, kind: Optional[str], envelope: Fields) -> None:
     """Checks that event identities are unique. An approved event has the same identity as its request."""
     def use(about: Fields, granted: bool) -> None:
-        key = about.get("workspace"), about.get("source"), about.get("id"), granted
-        first = chain.used.setdefault(key, header["sequence"])
-        need(first == header["sequence"], "its event has the same workspace, source and id as entry %d", first)
+        identity = about.get("workspace"), about.get("source"), about.get("id"), granted
+        key = hashlib.sha256(ascii(identity).encode()).digest()
+        first = chain.used.get(key)
+        need(first in (None, header["sequence"]), "its event has the same workspace, source and id as entry %s", first)
+        chain.used[key] = header["sequence"]
     granted = (header["verdict"] or {}).get(9) is not None
     if kind in ("governance.escalate", "governance.deny"):
         use(event_of(header, kind, envelope), granted)
@@ -705,15 +807,16 @@ def verify_recorded(chain: Chain, header: Fields, envelope: Fields) -> None:
     note = Note(str(said.get("note")).encode("utf-8", "surrogatepass"))
     need(written(envelope, "tree_size", "root_hash") == [str(note.size), '"%s"' % note.root.hex()],
          "its size or root does not match its checkpoint")
-    need(note.size <= header["sequence"] and tree_root(chain.leaves[: note.size]) == note.root,
+    need(note.size <= header["sequence"] and chain.root_at(note.size) == note.root,
          "its checkpoint's root does not match the chain's first %d entries", note.size)
     chain.voters.final(note, header["epoch"], said.get("cosigners"))
     chain.checkpoints += 1
 
 
-def checked_envelope(header: Fields, data: bytes) -> Fields:
+def checked_envelope(header: Fields, data: bytes, digest: bytes) -> Fields:
+    """Returns the fields of an encoded envelope. digest is its hash."""
     reference = header["envelope"]
-    need(envelope_hash(data) == reference[0], "its envelope does not match the hash in its header")
+    need(digest == reference[0], "its envelope does not match the hash in its header")
     envelope = decode_envelope(data)
     need(len(envelope["payload"]) == reference[1], "its payload does not match the size in its header")
     return envelope
@@ -732,12 +835,12 @@ def written(envelope: Fields, *names: str) -> list[Any]:
     return [members.get(name) for name in names]
 
 
-def next_names(export: Export, sequence: int, digest: bytes) -> bool:
-    """Reports whether the next entry or the trailer confirms an entry's hash."""
-    if sequence + 1 == len(export.records):
-        return digest in export.trailer or digest.hex().encode() in export.trailer
+def confirms(following: Optional[Record], trailer: bytes, digest: bytes) -> bool:
+    """Reports whether the next entry, or else the trailer, confirms an entry's hash."""
+    if following is None:
+        return digest in trailer or digest.hex().encode() in trailer
     try:
-        return bool(decode_header(export.records[sequence + 1][1])["previous"] == digest)
+        return bool(decode_header(following.header)["previous"] == digest)
     except Bad:
         return False
 
@@ -745,14 +848,13 @@ def next_names(export: Export, sequence: int, digest: bytes) -> bool:
 # --- Section 11: checkpoints. A note is verified against the policy first, and then against the chain.
 
 def verify_checkpoint(note: Note, policy: Policy, chain: Chain) -> None:
-    covered = chain.headers[:note.size]
-    signers, retired = policy.at_time_of(note, time_of_header(covered[-1] if covered else None))
+    covered = min(note.size, chain.size)
+    signers, retired = policy.at_time_of(note, time_of_header(chain.entries[covered - 1].header if covered else None))
     if retired:
         print(retired_warning(timestamp(retired.time)))
     signers.judge(note)
-    need(note.size <= len(chain.leaves), "the checkpoint covers %d entries, but the export has %d; make a new export",
-         note.size, len(chain.leaves))
-    need(tree_root(chain.leaves[: note.size]) == note.root,
+    need(note.size <= chain.size, "the checkpoint covers %d entries, but the export has %d; make a new export", note.size, chain.size)
+    need(chain.root_at(note.size) == note.root,
          "the checkpoint's root does not match the export's first %d entries", note.size)
     print("checkpoint: its root matches the export's first %d entries" % note.size)
 
@@ -835,16 +937,17 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
         advice = "if the keys have changed since your trust file, update it from an extract, with --follow"
         raise Bad("%s; %s" % (bad, mismatch(policy, note.origin) or advice))
     with entry(index):
-        if chain is not None and index < len(chain.headers):
-            need(encoded_header in (None, chain.headers[index]), "the receipt's entry is not the one in the export")
-            encoded_header = chain.headers[index]
+        if chain is not None and index < chain.size:
+            exported = chain.entries[index].header
+            need(encoded_header in (None, exported), "the receipt's entry is not the one in the export")
+            encoded_header = exported
         encoded_header = some(encoded_header, "the receipt has no header; verify it with an export that has the entry")
         root = root_of_proof(leaf_hash(encoded_header), index, note.size, proof)
         need(root == note.root, "the receipt's proof does not match the checkpoint's root")
         header = decode_header(encoded_header)
         need(header["sequence"] == index, "its header has sequence %d", header["sequence"])
         own = plain or named
-        envelope = checked_envelope(header, own) if own else {}
+        envelope = checked_envelope(header, own, envelope_hash(own)) if own else {}
         kind = header["kind"] if header["workspace"] == "system" else None
         beside = checked_beside(kind, envelope, named) if plain and named else {}
         need(has_names(beside or envelope) == bool(named), "the receipt has an envelope under the wrong key")
@@ -878,8 +981,32 @@ EXTRACT_LAST = (r'\{"size":%s(?:,"gap":%s)?,"checkpoint":(%s)'
                 r'(?:,"previous":\{"size":%s,"root":"([0-9a-f]{64})"(?:,"proof":%s)?\})?\}' % (NUMBER, BYTES, TEXT, NUMBER, BYTES))
 
 
-def chunks(file: BinaryIO) -> Iterator[bytes]:
-    return iter(lambda: file.read(4096), b"")
+def chunks(file: IO[bytes]) -> Iterator[bytes]:
+    return iter(lambda: file.read(65536), b"")
+
+
+class Input:
+    """A file that we read twice: first to find any damage and an extract's last lines, and then to verify its entries."""
+
+    def __init__(self, file: BinaryIO, copy: Optional[IO[bytes]]) -> None:
+        self.file = file
+        self.copy = copy  # takes what has been read, if the file is a pipe
+
+    def from_start(self) -> Iterator[bytes]:
+        """Yields the file's chunks. The iterator of any earlier call must not be used again."""
+        seekable = self.copy or self.file
+        seekable.seek(0)
+        yield from chunks(seekable)
+        if self.copy:
+            for chunk in chunks(self.file):
+                self.copy.write(chunk)
+                yield chunk
+
+
+@contextlib.contextmanager
+def open_input(path: str) -> Iterator[Input]:
+    with open(path, "rb") as file, contextlib.ExitStack() as stack:
+        yield Input(file, None if file.seekable() else stack.enter_context(tempfile.TemporaryFile()))
 
 
 def gzip_header_size(start: bytes) -> int:
@@ -955,24 +1082,48 @@ def bounded_lines(pieces: Iterator[bytes]) -> Iterator[bytes]:
     yield bytes(line)
 
 
-def read_extract(file: Iterator[bytes]) -> Optional[list[str]]:
-    """Returns the lines that aren't empty, or None if the file isn't an extract."""
-    lines: list[str] = []
+def lines_of_extract(file: Iterator[bytes]) -> Iterator[str]:
+    """Yields the lines that aren't empty, or nothing if the file isn't an extract."""
+    begun = False
     for number, line in enumerate(bounded_lines(decoded(file)), 1):
         line = line.rstrip(b"\r\n")
         if number == 1:
             line = re.sub(b"^(?:\xef\xbb\xbf)+", b"", line)
         if not line:
             continue
-        if not lines and not line.startswith(EXTRACT_START.encode()):
-            return None
-        lines.append(utf8(line, "line %d" % number))
-    return lines or None
+        if not begun and not line.startswith(EXTRACT_START.encode()):
+            return
+        begun = True
+        yield utf8(line, "line %d" % number)
 
 
-def extract_lines(data: bytes) -> Optional[list[str]]:
-    """Like read_extract. The Python client calls it too."""
-    return read_extract(chunks(io.BytesIO(data)))
+def extract_lines(data: bytes) -> list[str]:
+    """Is like lines_of_extract. The Python client calls it."""
+    return list(lines_of_extract(chunks(io.BytesIO(data))))
+
+
+class ExtractLines(NamedTuple):
+    first: str
+    entries: Iterator[str]  # reads them from the file
+    appendix: list[str]
+    last: str
+
+
+def read_extract(file: Input) -> Optional[ExtractLines]:
+    """Finds the parts of an extract, or returns None if the file isn't one."""
+    lines = lines_of_extract(file.from_start())
+    first = next(lines, None)
+    if first is None:
+        return None
+    entries = 0
+    tail: list[str] = []  # the newest line, after any lines of an appendix that lead up to it
+    for line in lines:
+        if tail and not tail[-1].startswith(('{"genesis":', '{"break":', '{"step":', '{"expiry":')):
+            entries += len(tail)
+            tail.clear()
+        tail.append(line)
+    last = tail.pop() if tail else first
+    return ExtractLines(first, itertools.islice(lines_of_extract(file.from_start()), 1, 1 + entries), tail, last)
 
 
 def hashes(member: Optional[str]) -> list[bytes]:
@@ -981,9 +1132,13 @@ def hashes(member: Optional[str]) -> list[bytes]:
     return [data[at: at + 32] for at in range(0, len(data), 32)]
 
 
+COMPACT_JSON = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
+STRICT_JSON = json.JSONDecoder(parse_int=str, parse_float=str, parse_constant=no_constant)
+
+
 def quoted(value: Any) -> str:
     """Returns JSON with the escapes of TEXT."""
-    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).replace("\u2028", r"\u2028").replace("\u2029", r"\u2029")
+    return COMPACT_JSON.encode(value).replace("\u2028", r"\u2028").replace("\u2029", r"\u2029")
 
 
 def is_time(value: str) -> bool:
@@ -1000,10 +1155,13 @@ def readable(payload: bytes, content_type: str = "") -> str:
         said = payload.decode()
         if not said or content_type.startswith("text/"):
             return quoted({"data": said} if said else {})
-        json.loads(said, parse_int=str, parse_float=str, parse_constant=no_constant)
-        steps = (1 if c in "[{" else -1 for c in re.sub(string + r'|[^"\[\]{}]+', "", said))
+        STRICT_JSON.decode(said)
+        parts = re.split("(%s)" % string, said)  # every second one is a string
+        between = '"'.join(parts[::2])
+        steps = (1 if c in "[{" else -1 for c in re.findall(r"[\[\]{}]", between))
         if max(itertools.accumulate(steps), default=0) <= 64:
-            return '{"data":%s}' % re.sub("(%s)|[ \t\r\n]+" % string, r"\1", said)
+            parts[::2] = "".join(between.split()).split('"')  # without white space
+            return '{"data":%s}' % "".join(parts)
     return quoted({"data_base64": base64.b64encode(payload).decode()})
 
 
@@ -1207,24 +1365,35 @@ def breaks_text(breaks: list[Fields]) -> str:
     return "the log was %s, so events may have been lost" % what
 
 
-def root_of_subtrees(subtrees: list[tuple[int, bytes]]) -> bytes:
-    roots = [root for _, root in subtrees] or [tree_root([])]
-    while len(roots) > 1:
-        roots[-2:] = [node_hash(*roots[-2:])]
-    return roots[0]
+class Event(NamedTuple):
+    """What later steps need of an extract's entry without `explains`."""
+    time: int
+    client_time: Optional[int]
+    leaf: bytes
+
+
+def to_hash(line: str) -> tuple[tuple[str, Optional[re.Match[str]]], bytes, bytes, int]:
+    """Prepares an entry's line for with_hashes. If the line is malformed, Extract says so once it gets there."""
+    match = re.fullmatch(EXTRACT_ENTRY, line)
+    header, envelope = b"", b""
+    with contextlib.suppress(Bad):
+        if match:
+            header = base64_bytes(match[3])
+            envelope = base64_bytes(match[4] or "")
+    return (line, match), header, envelope, len(line)
 
 
 class Extract:
     """An extract that has passed steps 1 to 14, and A1 to A5."""
 
-    def __init__(self, lines: list[str], marked: Collection[int] = ()) -> None:
+    def __init__(self, lines: ExtractLines, marked: Collection[int] = ()) -> None:
         """marked has the sizes at which to keep the tree's root."""
-        need(not lines[-1].startswith('{"error":'), "the export failed: %s", lines[-1])
-        version = lines[0].removeprefix(EXTRACT_START).partition('"')[0]
+        need(not lines.last.startswith('{"error":'), "the export failed: %s", lines.last)
+        version = lines.first.removeprefix(EXTRACT_START).partition('"')[0]
         need(version in ("1", "1+names", "1+steps", "2", "2+steps", "3"), "this script is too old for the extract's format; upgrade it")
         self.proves_expiry = version == "3"
         self.with_steps = self.proves_expiry or version.endswith("+steps")
-        self.chain, selection, _, _, filters, complete = self.members(EXTRACT_FIRST, lines[0], "the first line")
+        self.chain, selection, _, _, filters, complete = self.members(EXTRACT_FIRST, lines.first, "the first line")
         tallied = bool(complete)
         need(self.proves_expiry or tallied == version.startswith("2"), "its first line does not fit its format")
         self.complete: Fields = json.loads(complete or "{}")
@@ -1239,11 +1408,13 @@ class Extract:
                  "only all entries of one workspace can be proven complete")
             need(("start" in self.complete) == (self.selection["from"] > 0), "its counts do not fit its range")
         self.size, self.run, self.head = 0, 0, bytes(32)  # run is the first entry after the last gap
-        self.subtrees: list[tuple[int, bytes]] = []  # the number of leaves, and the root
-        self.entries: dict[int, tuple[int, Optional[int]]] = {}  # those without `explains`: time and client time
-        self.leaves: dict[int, bytes] = {}  # of those entries
+        self.subtrees: Subtrees = []
+        self.entries: Stored[int, Event] = Stored()  # those without `explains`
+        self.selected, self.first_selected, self.last_selected = 0, 0, 0  # how many of them are in the selection's range, and which
+        self.next = 0  # the sequence after the last of them
         self.explanations: set[int] = set()
-        self.lacking: dict[int, Absent] = {}
+        self.lacking: Stored[int, Absent] = Stored()
+        self.fates: Stored[int, str] = Stored()  # of those entries
         self.withheld = 0
         self.views: set[bool] = set()  # whether the entries have VIEW
         self.redactions: dict[int, int] = {}  # the first one, by its target
@@ -1257,19 +1428,20 @@ class Extract:
         self.sweep_roots: dict[bytes, int] = {}  # the sweep of each root
         self.marked = set(marked)
         self.roots_at: dict[int, bytes] = {}  # by those sizes, if the extract has the entry before
-        self.up_to_newest: list[tuple[int, bytes]] = []  # the subtrees up to the last entry without `explains`
-        need(lines[-1].startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
-        body = lines[1:-1]
-        shares = self.take_last(body, "expiry", EXTRACT_SHARE, 10000) if self.proves_expiry else []
-        self.steps = [Step(json.loads(text)) for text, in self.take_last(body, "step", EXTRACT_STEP, 10000)]
-        self.history.claims = [json.loads(claim) for claim, _, _ in self.take_last(body, "break", EXTRACT_BREAK, 10000)]
-        geneses = self.take_last(body, "genesis", EXTRACT_GENESIS, 1)
-        for line in body:
-            sequence, *members = self.members(EXTRACT_ENTRY, line, "an entry's line")
+        self.up_to_newest: Subtrees = []  # the subtrees up to the last entry without `explains`
+        need(lines.last.startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
+        appendix = list(lines.appendix)
+        shares = self.take_last(appendix, "expiry", EXTRACT_SHARE, 10000) if self.proves_expiry else []
+        self.steps = [Step(json.loads(text)) for text, in self.take_last(appendix, "step", EXTRACT_STEP, 10000)]
+        self.history.claims = [json.loads(claim) for claim, _, _ in self.take_last(appendix, "break", EXTRACT_BREAK, 10000)]
+        geneses = self.take_last(appendix, "genesis", EXTRACT_GENESIS, 1)
+        body = itertools.chain(lines.entries, appendix)  # a line that is left over is out of place, and fails here
+        for (line, match), digests in with_hashes(map(to_hash, body)):
+            sequence, *members = self.groups(match, line, "an entry's line")
             with entry(int(sequence)):
-                self.add(int(sequence), *members)
+                self.add(digests, int(sequence), *members)
         self.shares = [self.proven_share(*members) for members in shares]
-        self.end(*self.members(EXTRACT_LAST, lines[-1], "the last line"))
+        self.end(*self.members(EXTRACT_LAST, lines.last, "the last line"))
         for header, proof in geneses:
             self.add_genesis(base64_bytes(header), hashes(proof))
         self.history.end(self.note.origin)
@@ -1299,15 +1471,16 @@ class Extract:
         need(root_of_proof(leaf_hash(data), 0, self.size, proof) == self.note.root, "its genesis does not lead to the checkpoint's root")
         self.history.add(header)
 
+    def members(self, pattern: str, line: str, what: str) -> tuple[Any, ...]:
+        return self.groups(re.fullmatch(pattern, line), line, what)
+
     @staticmethod
-    def members(pattern: str, line: str, what: str) -> tuple[Any, ...]:
-        return some(re.fullmatch(pattern, line), "%s is not in the canonical form: %.80r", what, line).groups()
+    def groups(match: Optional[re.Match[str]], line: str, what: str) -> tuple[Any, ...]:
+        return some(match, "%s is not in the canonical form: %.80r", what, line).groups()
 
     def push(self, leaves: int, root: bytes) -> None:
         self.size += leaves
-        while self.subtrees and self.subtrees[-1][0] == leaves:
-            leaves, root = 2 * leaves, node_hash(self.subtrees.pop()[1], root)
-        self.subtrees.append((leaves, root))
+        append_subtree(self.subtrees, leaves, root)
 
     def skip(self, end: int, gap: Optional[str]) -> None:
         need(self.size <= end < 2**63, "the entries are out of order, or beyond the checkpoint")
@@ -1317,7 +1490,7 @@ class Extract:
             self.run = end
         need(self.size == end, "a gap has too few hashes: an entry may have been removed")
 
-    def add(self, sequence: int, gap: Optional[str], encoded_header: str, encoded_envelope: Optional[str],
+    def add(self, digests: Hashes, sequence: int, gap: Optional[str], encoded_header: str, encoded_envelope: Optional[str],
             encoded_beside: Optional[str], withheld: Optional[str], explains: Optional[str], view: Optional[str]) -> None:
         self.skip(sequence, gap)  # 1
         data = base64_bytes(encoded_header)
@@ -1326,7 +1499,7 @@ class Extract:
         need(header["chain id"].hex() == self.chain, "it belongs to another chain")
         need(gap or header["previous"] == self.head, "its link does not match the hash of the previous entry")  # 3
         kind = header["kind"] if header["workspace"] == "system" else None
-        envelope = checked_envelope(header, base64_bytes(encoded_envelope)) if encoded_envelope else {}  # 4
+        envelope = checked_envelope(header, base64_bytes(encoded_envelope), digests.envelope) if encoded_envelope else {}  # 4
         need(envelope or not kind, "its envelope is missing, but entries in workspace system can't be redacted")
         beside = checked_beside(kind, envelope, base64_bytes(encoded_beside)) if encoded_beside else {}  # 5
         header = with_names(header, envelope, beside)
@@ -1347,7 +1520,8 @@ class Extract:
                 self.sweep_roots[bytes.fromhex(said[2])] = int(said[1])
         else:
             need(not explains, "it is marked as an explanation, but is no redaction, sweep or loss")  # 8
-        if not envelope or kind == "governance.escalate" and not beside:
+        lacks = not envelope or kind == "governance.escalate" and not beside
+        if lacks:
             self.lacking[sequence] = absent(header, kind, envelope)
             self.withheld += bool(withheld)
         else:
@@ -1355,23 +1529,32 @@ class Extract:
         need(view is None or view == view_of(header, envelope, beside), "its readable form does not match its bytes")  # 9
         self.views.add(view is not None)
         need(len(self.views) == 1, "it or the entry before it has lost its readable form")
+        leaf = leaf_hash(data)
         if explains:
             self.explanations.add(sequence)
         else:
-            name = contradicted(self.filter, header, sequence in self.lacking)  # 8
+            name = contradicted(self.filter, header, lacks)  # 8
             need(name is None, "it contradicts the claimed filter %s", name)
-            self.entries[sequence] = header["time"], header["client time"]
-            self.leaves[sequence] = leaf_hash(data)
+            self.add_event(sequence, Event(header["time"], header["client time"], leaf))
         self.history.add(header)
         if self.first_epoch is None:
             self.first_epoch = header["epoch"]
         self.newest = max(self.newest, header["time"])
-        self.push(1, leaf_hash(data))
-        self.head = header_hash(data)
+        self.push(1, leaf)
+        self.head = digests.header
         if self.size in self.marked:
             self.roots_at[self.size] = root_of_subtrees(self.subtrees)
         if not explains:
             self.up_to_newest = self.subtrees[:]
+
+    def add_event(self, sequence: int, event: Event) -> None:
+        self.entries[sequence] = event
+        self.next = sequence + 1
+        if self.selection["from"] <= sequence < self.selection["to"]:
+            if not self.selected:
+                self.first_selected = sequence
+            self.last_selected = sequence
+            self.selected += 1
 
     def end(self, size: str, gap: Optional[str], note: str, old: Optional[str], old_root: str, proof: Optional[str]) -> None:
         self.note = Note(json.loads(note).encode())  # 10
@@ -1384,14 +1567,18 @@ class Extract:
         if self.previous:  # 12
             old_size, root = self.previous
             need(0 < old_size <= self.size and roots_of_proof(old_size, self.size, root, hashes(proof)) == (root, self.note.root)
-                 or (old_size, root, proof) == (0, tree_root([]), None), "the consistency proof does not lead to both roots")
-        self.selected = [n for n in self.entries if first <= n < stop]  # 13
-        need(self.filter or "partial" in self.selection or len(self.selected) == stop - first,
-             "it claims all entries from %d up to %d, but has only %d of them", first, stop, len(self.selected))
-        self.fates = {sequence: self.fate(sequence, gone) for sequence, gone in self.lacking.items()}
-        for sequence, fate in self.fates.items():  # 14
+                 or (old_size, root, proof) == (0, root_of_subtrees([]), None), "the consistency proof does not lead to both roots")
+        need(self.filter or "partial" in self.selection or self.selected == stop - first,  # 13
+             "it claims all entries from %d up to %d, but has only %d of them", first, stop, self.selected)
+        for sequence, gone in self.lacking.items():  # 14
+            fate = self.fates[sequence] = self.fate(sequence, gone)
             if fate == "unexplained" and sequence >= self.run and not (self.withheld and False in self.views):
                 raise Bad("its envelope is missing, but no redaction names it, and no sweep covers it", sequence)
+
+    def absences(self) -> Iterator[tuple[int, Absent, str]]:
+        """Yields the entries that lack an envelope, with their fates."""
+        for (sequence, gone), (_, fate) in zip(self.lacking.items(), self.fates.items()):
+            yield sequence, gone, fate
 
     def fate(self, sequence: int, gone: Absent) -> str:
         loss = next((at for at, lost in self.losses if sequence in lost), self.size)
@@ -1440,10 +1627,21 @@ def signed_at(extract: Extract, cosigned: list[int]) -> int:
     return min(max(earliest, extract.newest), time.time_ns() + 300 * 10**9)
 
 
-def no_content(events: list[tuple[int, int]], signed: int) -> Fields:
-    """Returns the member `no_content` for some times and sequences."""
-    committed, sequence = max(events)
-    return {"events": len(events), "newest": sequence, "time": timestamp(committed), "age_seconds": max(signed - committed, 0) // 10**9}
+class NoContent:
+    """Counts events that lack their content."""
+
+    def __init__(self) -> None:
+        self.events = 0
+        self.newest = 0, 0  # its time and sequence
+
+    def add(self, committed: int, sequence: int) -> None:
+        self.events += 1
+        self.newest = max(self.newest, (committed, sequence))
+
+    def member(self, signed: int) -> Fields:
+        """Returns the member `no_content`."""
+        committed, sequence = self.newest
+        return {"events": self.events, "newest": sequence, "time": timestamp(committed), "age_seconds": max(signed - committed, 0) // 10**9}
 
 
 def no_content_text(found: Fields, detail: str = "") -> str:
@@ -1455,26 +1653,29 @@ def no_content_text(found: Fields, detail: str = "") -> str:
     return "%s (entry %d) was %s old when the log was signed" % (which, found["newest"], number_of(age // length, unit))
 
 
-def check_content(extract: Extract, expect: Expect, signed: int, chosen: set[int]) -> Fields:
-    """Returns the findings about some entries that lack their content. Fails if one lacks it within its expected period."""
+def check_content(extract: Extract, expect: Expect, signed: int, chosen: Callable[[int, str], bool]) -> Fields:
+    """Returns the findings about some entries that lack their content. Fails if one lacks it within its expected period.
+
+    chosen selects them, by their sequence and fate."""
     narrowest_first = sorted(expect.kept, key=lambda item: (item[0].endswith("*"), -len(item[0])))
-    early, unstated = [], []
-    for sequence, gone in extract.lacking.items():
-        if extract.fates[sequence] == "redacted" or sequence not in chosen:
+    early, unstated, lost = NoContent(), NoContent(), 0
+    for sequence, gone, fate in extract.absences():
+        if fate == "redacted" or not chosen(sequence, fate):
             continue
+        lost += fate == "lost"
         period = next((seconds for kinds, seconds in narrowest_first if includes(kinds, gone.names[0][2])), None)
         if period is None:
-            unstated.append((gone.time, sequence))
+            unstated.add(gone.time, sequence)
         elif max(signed - gone.time, 0) < period * 10**9:
-            early.append((gone.time, sequence))
-    if early:
-        raise Bad(UNMET + no_content_text(no_content(early, signed), " within the period that you expect"))
-    erased = [target for target in extract.reasons if target in chosen and extract.fates[target] == "redacted"]
-    members: Fields = {"redacted": len(erased), "lost": sum(extract.fates[sequence] == "lost" for sequence in chosen)}
+            early.add(gone.time, sequence)
+    if early.events:
+        raise Bad(UNMET + no_content_text(early.member(signed), " within the period that you expect"))
+    erased = [target for target in erasures_of(extract) if chosen(target, "redacted")]
+    members: Fields = {"redacted": len(erased), "lost": lost}
     if erased:
         members["last_erasure"] = timestamp(max(extract.erased_at[target] for target in erased))
-    if unstated:
-        members["no_content"] = no_content(unstated, signed)
+    if unstated.events:
+        members["no_content"] = unstated.member(signed)
     if reasons := reasons_of(extract, erased):
         members["erasure_reasons"] = reasons
     return members
@@ -1488,8 +1689,8 @@ def reasons_of(extract: Extract, erased: list[int]) -> list[str]:
 
 def unbroken_span(extract: Extract) -> Optional[Fields]:
     """Returns the member `proven` for an unbroken range."""
-    first, last = extract.selected[0], extract.selected[-1]
-    start, end = timestamp(extract.entries[first][0]), timestamp(extract.entries[last][0])
+    first, last = extract.first_selected, extract.last_selected
+    start, end = timestamp(extract.entries[first].time), timestamp(extract.entries[last].time)
     if first == 0:
         return {"to": end}
     return {"from": start, "to": end} if start < end else None
@@ -1515,7 +1716,7 @@ def tallied_span(extract: Extract) -> Fields:
         need(start.time < end.time, "its tallies enclose no period")
         span["from"] = timestamp(start.time)
         counted -= complete["start"]["count"]
-    need(len(extract.selected) == len(extract.entries), "an entry is not between its tallies")  # C4
+    need(extract.selected == len(extract.entries), "an entry is not between its tallies")  # C4
     need(len(extract.entries) == counted,
          "it is incomplete: the log counts %d entries of the workspace, but it has %d", counted, len(extract.entries))
     last, epoch = extract.tallies[-1]  # C5
@@ -1667,16 +1868,18 @@ def sort_findings(result: Fields, new: Extract, old: Extract, expect: Expect, si
     """Adds the members `known` and `new`."""
     def cause(fate: Optional[str]) -> Optional[str]:
         return "unexplained" if fate == "expired" else fate
-    known = {sequence for sequence, fate in new.fates.items() if cause(fate) == cause(old.fates.get(sequence))}
+
+    def known(sequence: int, fate: str) -> bool:
+        return cause(fate) == cause(old.fates.get(sequence))
     earlier = [found for found in result.get("breaks", []) if found["epoch"] <= old.history.current]
     later = result.get("breaks", [])[len(earlier):]
     result["known"] = {**check_content(new, expect, signed, known), **break_members(earlier)}
-    result["new"] = {**check_content(new, expect, signed, new.fates.keys() - known), **break_members(later)}
+    result["new"] = {**check_content(new, expect, signed, lambda sequence, fate: not known(sequence, fate)), **break_members(later)}
     if other_epoch(old.note.origin, new.note.origin):
         result["restored"] = result["new"]["restored"] = True
 
 
-def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[str], expect: Expect = Expect(),
+def verify_extract(lines: ExtractLines, policy: Optional[Policy], previous: Optional[str], expect: Expect = Expect(),
                    allow_later_start: bool = False, allow_incomplete: bool = False,
                    memory: Collection[Fields] = ()) -> tuple[Fields, Optional[Policy]]:
     """Returns what the extract proves, and the trust file after its steps. memory has the marks of earlier checks.
@@ -1686,15 +1889,15 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
     old = None if previous is None else read_previous(previous)
     marks = [mark for mark in memory if mark["origin"] == new.note.origin]
     keys = check_signatures(new, old, policy, marks) if policy else None  # 15
-    selected, fates = new.selected, list(new.fates.values())
-    unbroken = (selected and selected[-1] - selected[0] + 1 == len(selected) and "partial" not in new.selection
+    fates = collections.Counter(fate for _, fate in new.fates.items())
+    unbroken = (new.selected == new.last_selected - new.first_selected + 1 and "partial" not in new.selection
                 and new.filter.keys() <= {"time_from", "time_to"})
     result = {
         "chain": new.chain, "selection": new.selection, "origin": new.note.origin, "size": new.size, "root": new.note.root.hex(),
         "trusted": policy is not None, **(keys.members if keys else {}), "entries": len(new.entries), "explanations": len(new.explanations),
-        "unbroken": {"first": selected[0], "last": selected[-1]} if unbroken else None,
+        "unbroken": {"first": new.first_selected, "last": new.last_selected} if unbroken else None,
         "proven": unbroken_span(new) if unbroken else None,
-        **{fate: fates.count(fate) for fate in ("redacted", "expired", "lost")}, "withheld": new.withheld,
+        **{fate: fates[fate] for fate in ("redacted", "expired", "lost")}, "withheld": new.withheld,
         "unexplained": [sequence for sequence, fate in new.fates.items() if fate == "unexplained"],
         "previous": None if old is None else continued(old, new, allow_later_start or bool(expect.start)),
     }
@@ -1710,7 +1913,7 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
     if result["proven"] and "from" not in result["proven"]:
         result["began" if new.history.began else "began_by"] = timestamp(new.history.began or new.history.oldest())
     check_expected(result, expect)
-    result.update(check_content(new, expect, signed, set(new.lacking)))
+    result.update(check_content(new, expect, signed, lambda sequence, fate: True))
     if old:
         sort_findings(result, new, old, expect, signed)
     if expect.intact:
@@ -1746,7 +1949,6 @@ def compare_marks(extract: Extract, result: Fields, marks: list[Fields]) -> None
     for mark in marks:
         need(mark["size"] != result["size"] or mark["root"] == result["root"],  # M2
              contradicts + "the first %d entries of the log have changed", mark["size"])
-    events = list(extract.entries)
     for log in logs_of(marks):
         problem = contradicts + "the log up to %s has " % minute_of(log["to"])
         root = extract.roots_at.get(log["next"])
@@ -1755,9 +1957,9 @@ def compare_marks(extract: Extract, result: Fields, marks: list[Fields]) -> None
             continue
         reaches = log["next"] <= extract.selection["to"] or result["proven"]["to"] >= log["to"]
         need(root or not (extract.selection["from"] < log["next"] and reaches), problem + "lost an event")  # M4
-        later = bisect.bisect_left(events, log["next"])
-        if later < len(events) and (log["next"] or "from" not in log):
-            need(timestamp(extract.entries[events[later]][0]) >= log["to"], problem + "gained an event")  # M5
+        _, later = next(extract.entries.items(log["next"]), (None, None))
+        if later and (log["next"] or "from" not in log):
+            need(timestamp(later.time) >= log["to"], problem + "gained an event")  # M5
 
 
 def doubts_about_keys(extract: Extract, result: Fields, keys: Keys, memory: Collection[Fields]) -> Iterator[tuple[str, str]]:
@@ -1807,8 +2009,8 @@ def doubts_about_extent(result: Fields, memory: Collection[Fields], expect: Expe
 
 def doubts_about_content(extract: Extract, expect: Expect) -> Iterator[tuple[str, str]]:
     missing = ("unexplained", "lost") if extract.complete else ("unexplained",)
-    unexcused = [sequence for sequence, fate in extract.fates.items()
-                 if fate in missing and not any(includes(kinds, extract.lacking[sequence].names[0][2]) for kinds, _ in expect.kept)]
+    unexcused = [sequence for sequence, gone, fate in extract.absences()
+                 if fate in missing and not any(includes(kinds, gone.names[0][2]) for kinds, _ in expect.kept)]
     if not unexcused:
         return
     listed = ", ".join(map(str, unexcused[:20])) + (" and %d more" % (len(unexcused) - 20) if len(unexcused) > 20 else "")
@@ -1832,7 +2034,7 @@ def new_mark(extract: Extract, result: Fields, keys: Keys, marks: list[Fields]) 
     if keys.taken:
         mark["steps"] = [step.written for step in keys.taken]
     if "tallied" in result:
-        mark["log"] = {**result["proven"], "next": max(extract.entries, default=-1) + 1, "root": root_of_subtrees(extract.up_to_newest).hex(),
+        mark["log"] = {**result["proven"], "next": extract.next, "root": root_of_subtrees(extract.up_to_newest).hex(),
                        "erasure": max(erasures_of(extract).values(), default=0), "erasures": erasures_hash(extract, extract.size),
                        "expired": result["expired"]}
     known = any(old["size"] == mark["size"] and mark.get("log") in (None, old.get("log")) for old in marks)
@@ -1877,7 +2079,7 @@ def summary(extract: Extract, result: Fields, expect: Expect, marks: list[Fields
         elif last["to"] == result["proven"]["to"]:
             yield "It ends at the same time as your last check. If you expected a later end, ask for a new extract."
         else:
-            events = sum(sequence >= last["next"] for sequence in extract.entries)
+            events = sum(1 for _ in extract.entries.items(last["next"]))
             yield "It has %s since your last check, which reached %s." % (number_of(events, "new event"), minute_of(last["to"]))
     for clause in (*late_start(result, expect), *losses(extract, result, last)):
         yield clause[0].upper() + clause[1:] + "."
@@ -1912,8 +2114,8 @@ def losses(extract: Extract, result: Fields, last: Optional[Fields]) -> Iterator
 
 def read_previous(previous: str) -> Extract:
     try:
-        with open(previous, "rb") as file:
-            return Extract(some(read_extract(chunks(file)), "it is not an extract"))
+        with open_input(previous) as file:
+            return Extract(some(read_extract(file), "it is not an extract"))
     except Bad as bad:
         raise Bad("the previous extract: %s" % bad)
 
@@ -1934,7 +2136,7 @@ def across_epochs(old: Extract, new: Extract, bad: Bad) -> str:
     start_again = "keep the previous one as evidence, and compare later extracts with this one"
     if new.previous == (old.size, old.note.root):
         return "%s; %s" % (bad, epochs)
-    gone = sum(new.leaves.get(sequence) != leaf for sequence, leaf in old.leaves.items() if sequence >= new.selection["from"])
+    gone = sum(new.entries.get(sequence) != event for sequence, event in old.entries.items(new.selection["from"]))
     if gone:
         return "it lacks %d %s of the previous extract, and %s; %s" % (gone, "entry" if gone == 1 else "entries", epochs, start_again)
     return "%s; %s; if the provider can't prove that the log has grown, %s" % (bad, epochs, start_again)
@@ -1946,21 +2148,26 @@ def compare_extracts(old: Extract, new: Extract, may_start_later: bool) -> Field
     size, root = (new.size, new.note.root) if old.size == new.size else new.previous or (None, None)
     need(size == old.size, "it has no consistency proof from the previous extract; export it again, with --previous")
     need(root == old.note.root, "the log has changed: its first %d entries no longer have the previous extract's root", old.size)
-    earlier = old.entries.keys() - new.entries.keys() - new.explanations  # 18
-    first = min([*new.entries, *new.explanations], default=new.size)
+    first_event, _ = next(new.entries.items(), (new.size, None))
+    first = min([first_event, *new.explanations])
 
-    def before(sequence: int, committed: int, occurred: Optional[int], leads: bool) -> bool:
-        return (leads and (sequence < new.selection["from"] or timestamp(committed) < new.filter.get("time_from", ""))
-                or timestamp(committed if occurred is None else occurred) < new.filter.get("event_time_from", ""))
-    belied = earlier and any(before(sequence, *times, True) for sequence, times in new.entries.items())  # 19
-    for sequence in sorted(earlier):
-        if belied or not before(sequence, *old.entries[sequence], sequence < first):
+    def before(sequence: int, event: Event, leads: bool) -> bool:
+        occurred = event.time if event.client_time is None else event.client_time
+        return (leads and (sequence < new.selection["from"] or timestamp(event.time) < new.filter.get("time_from", ""))
+                or timestamp(occurred) < new.filter.get("event_time_from", ""))
+    belied = any(before(sequence, event, True) for sequence, event in new.entries.items())  # 19
+    earlier = 0
+    for sequence, event in old.entries.items():
+        if sequence in new.entries or sequence in new.explanations:  # 18
+            continue
+        if belied or not before(sequence, event, sequence < first):
             raise Bad("it is in the previous extract, but has disappeared from this one", sequence)
+        earlier += 1
     next_period = any(old.filter.get(clock + "_to", "") == new.filter.get(clock + "_from") for clock in ("time", "event_time"))
     need(not earlier or may_start_later or next_period,  # 20
          "entries of the previous extract have disappeared (%d in all), and the later start is only the exporter's claim; "
-         "if you asked for it, pass --allow-later-start", len(earlier))
-    return {"size": old.size, "kept": len(old.entries) - len(earlier), "earlier": len(earlier)}
+         "if you asked for it, pass --allow-later-start", earlier)
+    return {"size": old.size, "kept": len(old.entries) - earlier, "earlier": earlier}
 
 
 def claims_period(result: Fields) -> bool:
@@ -2215,7 +2422,7 @@ def is_of_report(path: str) -> bool:
     return name == "entries.jsonl" and os.path.exists(os.path.join(folder, "parameters.json"))
 
 
-def check_extract(lines: list[str], args: argparse.Namespace, expect: Expect) -> int:
+def check_extract(lines: ExtractLines, args: argparse.Namespace, expect: Expect) -> int:
     """Verifies an extract as the command line asks, and returns the exit status."""
     policy = Policy(read_text(args.trust)) if args.trust else None
     memory = Memory(args.trust, policy) if policy and not args.no_memory else None
@@ -2226,7 +2433,7 @@ def check_extract(lines: list[str], args: argparse.Namespace, expect: Expect) ->
                                           args.allow_incomplete or asks_for_report, marks)
     doubts = result.get("inconclusive", ())
     if args.follow and followed and "future" not in doubts:
-        need(re.match(r'[^,]*(\+steps|/3)",', lines[0]), "the extract has no steps: ask for a new one")
+        need(re.match(r'[^,]*(\+steps|/3)",', lines.first), "the extract has no steps: ask for a new one")
         write_trust_file(args.follow, followed)
     details = ["", *describe_extract(result, expect), signers.getvalue() + UNCHECKED] if args.details else []
     print(json.dumps(result) if args.json else "\n".join(result["summary"] + details))
@@ -2235,19 +2442,51 @@ def check_extract(lines: list[str], args: argparse.Namespace, expect: Expect) ->
     return 5 if doubts else 0
 
 
-def read_input(path: str) -> tuple[Optional[list[str]], bytes]:
-    """Returns an extract's lines, or else an export as it was written."""
-    with open(path, "rb") as opened:
-        file, again = itertools.tee(chunks(opened))  # a pipe can't be read twice
-        if lines := read_extract(file):
-            return lines, b""
-        del file  # or else tee keeps the rest for it
-        pieces = filter(None, decoded(again))
-        start = next(pieces, b"")
-        whole = itertools.chain([start], pieces)
-        if start.startswith(b"{"):
-            return None, b"".join(bounded_lines(whole)).replace(b"\r", b"")
-        return None, b"".join(whole)
+def export_pieces(file: Input) -> Iterator[bytes]:
+    """Yields an export as it was written, in pieces."""
+    pieces = filter(None, decoded(file.from_start()))
+    start = next(pieces, b"")
+    whole = itertools.chain([start], pieces)
+    if start.startswith(b"{"):
+        return (line.replace(b"\r", b"") for line in bounded_lines(whole))
+    return whole
+
+
+class Joined(io.RawIOBase):
+    """Makes a file of pieces."""
+
+    def __init__(self, pieces: Iterator[bytes]) -> None:
+        self.pieces = filter(None, pieces)
+        self.piece = io.BytesIO()
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        if size := self.piece.readinto(buffer):
+            return size
+        self.piece = io.BytesIO(next(self.pieces, b""))
+        return self.piece.readinto(buffer)
+
+
+def export_start(file: Input) -> bytes:
+    """Returns the first bytes of an export. It reads the rest too, so that damage is reported before anything else."""
+    start = b""
+    for piece in export_pieces(file):
+        start += piece[:64 - len(start)]
+    return start
+
+
+def check_export(file: Input) -> Chain:
+    """Verifies an export, and prints what it has."""
+    chain = verify_chain(read_export(io.BufferedReader(Joined(export_pieces(file)))))
+    print("chain %s: %d entries, %d of them redacted, %d signed by clients, %d with checkpoints; head %s, root %s"
+          % (chain.id.hex(), chain.size, chain.redacted, chain.signatures, chain.checkpoints, chain.head.hex(), chain.root_at(chain.size).hex()))
+    if chain.expired:
+        print("expired: %d payloads, as the policy allowed" % chain.expired)
+    if chain.lost:
+        print("lost: %d payloads, among %s" % (chain.lost, "; ".join("entries %d to %d, as entry %d records" % loss for loss in chain.losses)))
+    return chain
 
 
 def workspace_argument(value: str) -> str:
@@ -2336,38 +2575,29 @@ def main() -> int:
         parser.error("give the previous extract with --previous FILE")
     for stream in (sys.stdout, sys.stderr):  # entries may contain terminal control sequences
         stream.reconfigure(encoding="ascii", errors="backslashreplace")  # type: ignore[attr-defined]
+    opened = contextlib.ExitStack()
     try:
         if args.forget:
             print("forgot " + number_of(Memory(args.trust, Policy(read_text(args.trust))).forget(), "check"))
             return 0
-        chain = None
-        lines, data = read_input(args.export) if args.export else (None, b"")
-        if lines:
+        file = opened.enter_context(open_input(args.export)) if args.export else None
+        if file and (lines := read_extract(file)):
             if args.checkpoint or args.receipt:
                 parser.error("an extract has its own checkpoint: omit --checkpoint and --receipt")
             return check_extract(lines, args, expect)
+        start = export_start(file) if file else b""
         if args.previous or args.json or args.follow or any(expect) or args.trust and not (args.checkpoint or args.receipt):
-            need(not args.export or data.startswith((b"exonode-export/", b'{"format":"exonode-export/', b"c2sp.org/")),
+            need(not args.export or start.startswith((b"exonode-export/", b'{"format":"exonode-export/', b"c2sp.org/")),
                  "the file is not an extract")
             parser.error("--previous, --follow, --json and the --expect flags are for an extract, and so is --trust without --checkpoint or --receipt")
         if not args.trust and (args.checkpoint or args.receipt):
             parser.error("use --trust with --checkpoint or --receipt")
         if args.trust:
             policy = Policy(read_text(args.trust))
-        if args.export:
-            export = read_export(data)
-            chain = verify_chain(export)
-            print("chain %s: %d entries, %d of them redacted, %d signed by clients, %d with checkpoints; "
-                  "head %s, root %s" % (export.chain.hex(), len(chain.leaves), chain.redacted, chain.signatures,
-                                        chain.checkpoints, chain.head.hex(), chain.root.hex()))
-            if chain.expired:
-                print("expired: %d payloads, as the policy allowed" % chain.expired)
-            if chain.lost:
-                print("lost: %d payloads, among %s" % (chain.lost, "; ".join(
-                    "entries %d to %d, as entry %d records" % loss for loss in chain.losses)))
-            if data.startswith(b"{"):
-                print("warning: except for subject and actor, this script ignores the readable text of each line (`entry`), "
-                      "which may be altered; `exonode verify --file` checks it")
+        chain = check_export(file) if file else None
+        if start.startswith(b"{"):
+            print("warning: except for subject and actor, this script ignores the readable text of each line (`entry`), "
+                  "which may be altered; `exonode verify --file` checks it")
         if args.checkpoint and chain:
             verify_checkpoint(Note(read_text(args.checkpoint)), policy, chain)
         if args.receipt:
@@ -2378,6 +2608,8 @@ def main() -> int:
     except (Bad, OSError) as err:
         print("verify.py: %s" % err, file=sys.stderr)
         return 1 if isinstance(err, Bad) else 2
+    finally:
+        opened.close()
     print(UNCHECKED)
     return 0
 

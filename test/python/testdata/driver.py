@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import copyreg
 import io
 import json
 import sys
@@ -15,9 +16,13 @@ def plain(value):
     return value.hex() if isinstance(value, bytes) else value
 
 
+def verified(data):
+    return verify.verify_chain(verify.read_export(io.BytesIO(data)))
+
+
 def chain(data):
-    done = verify.verify_chain(verify.read_export(data))
-    return {"size": len(done.leaves), "head": done.head.hex(), "redacted": done.redacted}
+    done = verified(data)
+    return {"size": done.size, "head": done.head.hex(), "redacted": done.redacted}
 
 
 def policy(data, note):
@@ -25,12 +30,12 @@ def policy(data, note):
 
 
 def checkpoint(export, note, policy):
-    done = verify.verify_chain(verify.read_export(export))
+    done = verified(export)
     verify.verify_checkpoint(verify.Note(note), verify.Policy(policy), done)
 
 
 def receipt(data, policy, export):
-    done = verify.verify_chain(verify.read_export(export)) if export else None
+    done = verified(export) if export else None
     verify.verify_receipt(data, verify.Policy(policy), done)
 
 
@@ -41,7 +46,10 @@ def command(*arguments):
 
 
 def root(size):
-    return verify.tree_root([verify.leaf_hash(b"leaf " + i.to_bytes(8, "big")) for i in range(size)])
+    subtrees = []
+    for i in range(size):
+        verify.append_subtree(subtrees, 1, verify.leaf_hash(b"leaf " + i.to_bytes(8, "big")))
+    return verify.root_of_subtrees(subtrees)
 
 
 def header(data):
@@ -53,27 +61,27 @@ def envelope(data):
 
 
 before = []  # the state of the chain before each entry
+copyreg.pickle(primitives.Stored, lambda stored: (primitives.Stored, (), None, None, stored.items()))  # for deepcopy
+
+
+def add(state, record):
+    with verify.entry(state.size):
+        verify.verify_entry(state, record, verify.Hashes(verify.header_hash(record.header), verify.envelope_hash(record.envelope or b"")))
 
 
 def remember(data):
     """Verifies an export, and keeps what it was before each entry, for instead()."""
-    global export
-    export = verify.read_export(data)
-    state = verify.Chain()
+    export = verify.read_export(io.BytesIO(data))
+    state = verify.Chain(export.chain)
     before.clear()
-    for sequence, record in enumerate(export.records):
+    for record in verify.records_of(export):
         before.append(copy.deepcopy(state))
-        with verify.entry(sequence):
-            verify.verify_entry(state, export, sequence, *record)
+        add(state, record)
 
 
 def instead(sequence, header, envelope, beside):
     """Verifies another record in an entry's place, the last one of its chain."""
-    state = copy.deepcopy(before[sequence])
-    parts = [part or None for part in (header, envelope, beside)]
-    alone = export._replace(records=[*export.records[:sequence], (sequence, *parts)], trailer=b"")
-    with verify.entry(sequence):
-        verify.verify_entry(state, alone, sequence, sequence, *parts)
+    add(copy.deepcopy(before[sequence]), verify.Record(sequence, header, envelope or None, beside or None))
 
 
 class Said(io.StringIO):
