@@ -12,6 +12,8 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -349,6 +351,49 @@ func TestOnlyAsWritten(t *testing.T) {
 		_, err := export.Verify(t.Context(), read(t, strings.NewReader(changed)), chain.VerifyOptions{})
 		if !errors.Is(err, export.ErrFormat) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestChangedLines checks the verdict on each way to change an entry's line.
+func TestChangedLines(t *testing.T) {
+	lines := strings.SplitAfter(string(write(t, export.JSONLines, export.Info{ChainID: testID, To: 10}, records(t, 10))), "\n")
+	const notCanonical = "not in the canonical form"
+	for _, tt := range []struct {
+		old, new string
+		part     chain.Part // "" if the export still verifies
+		problem  string
+	}{
+		{`,"entry":.*`, `}`, "", ""},
+		{`,"entry":.*`, `,"entry":null}`, export.PartView, "other values"},
+		{`,"entry":.*`, `,"entry":}`, chain.PartRecord, "invalid character"},
+		{`\}\n`, `,"entry":{}}` + "\n", chain.PartRecord, notCanonical},
+		{`\}\n`, `,"note":1}` + "\n", chain.PartRecord, `unknown field "note"`},
+		{`\}\n`, "} \n", chain.PartRecord, notCanonical},
+		{`^\{"sequence":4`, `{"sequence":04`, chain.PartRecord, "invalid character"},
+		{`^\{"sequence":4`, `{"sequence":4.0`, chain.PartRecord, "cannot unmarshal number"},
+		{`^\{"sequence":4`, `{"Sequence":4`, chain.PartRecord, notCanonical},
+		{`^\{"sequence":4`, `{"sequence":5`, chain.PartRecord, "entry 5 is in its place"},
+		{`"header":"`, `"header":"\n`, chain.PartRecord, notCanonical},
+		{`"header":"`, `"header":"!`, chain.PartRecord, "illegal base64"},
+		{`"header":"`, `"header":"AAAA`, chain.PartHeader, "decode header"},
+		{`"header":"[^"]*"`, `"header":null`, chain.PartHeader, "decode header"},
+		{`"header":"[^"]*"`, `"header":""`, chain.PartHeader, "decode header"},
+		{`"envelope":"[^"]*"`, `"envelope":""`, chain.PartRecord, notCanonical},
+		{`"envelope":"[^"]*"`, `"envelope":null`, chain.PartRecord, notCanonical},
+		{`"envelope":"[^"]*",`, ``, export.PartView, "other values"},
+		{`("header":"[^"]*"),("envelope":"[^"]*")`, `$2,$1`, chain.PartRecord, notCanonical},
+	} {
+		changed := slices.Clone(lines)
+		changed[5] = regexp.MustCompile(tt.old).ReplaceAllString(lines[5], tt.new)
+		if changed[5] == lines[5] {
+			t.Fatalf("%s is not in %s", tt.old, lines[5])
+		}
+		_, err := export.Verify(t.Context(), read(t, strings.NewReader(strings.Join(changed, ""))), chain.VerifyOptions{})
+		bad, isBad := errors.AsType[*chain.BadEntryError](err)
+		asWanted := isBad && bad.Part == tt.part && strings.Contains(err.Error(), tt.problem)
+		if !asWanted && (err != nil || tt.part != "") {
+			t.Errorf("%s to %s: got %v, want %q in part %q", tt.old, tt.new, err, tt.problem, tt.part)
 		}
 	}
 }

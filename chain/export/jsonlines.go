@@ -32,14 +32,6 @@ type jsonStart struct {
 	Edge  []byte     `json:"edge"`
 }
 
-type jsonRecord struct {
-	Sequence uint64          `json:"sequence"`
-	Header   []byte          `json:"header"`
-	Envelope []byte          `json:"envelope,omitempty"`
-	Beside   []byte          `json:"beside,omitempty"`
-	Entry    json.RawMessage `json:"entry,omitempty"`
-}
-
 type jsonTrailer struct {
 	Size uint64     `json:"size"`
 	Hash chain.Hash `json:"hash"`
@@ -50,17 +42,17 @@ type jsonTrailer struct {
 
 type jsonEncoder struct{ buf bytes.Buffer }
 
-func (e *jsonEncoder) line(v any) ([]byte, error) { return encodeLine(&e.buf, v) }
+func (e *jsonEncoder) line(v any) ([]byte, error) {
+	e.buf.Reset()
+	err := writeLine(&e.buf, v)
+	return e.buf.Bytes(), err
+}
 
-// encodeLine encodes v with a newline, without escaping characters for HTML.
-func encodeLine(buf *bytes.Buffer, v any) ([]byte, error) {
-	buf.Reset()
+// writeLine encodes v with a newline, without escaping characters for HTML.
+func writeLine(buf *bytes.Buffer, v any) error {
 	enc := json.NewEncoder(buf)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return nil, err
-	}
-	return buf.Bytes(), nil
+	return enc.Encode(v)
 }
 
 func (e *jsonEncoder) info(i *Info) ([]byte, error) {
@@ -75,11 +67,14 @@ func (e *jsonEncoder) info(i *Info) ([]byte, error) {
 }
 
 func (e *jsonEncoder) record(r *chain.Record) ([]byte, error) {
-	entry, err := viewOf(r)
-	if err != nil {
+	e.buf.Reset()
+	writeParts(&e.buf, r)
+	e.buf.WriteString(viewMember)
+	if err := writeView(&e.buf, r); err != nil {
 		return nil, err
 	}
-	return e.line(&jsonRecord{Sequence: r.Sequence, Header: r.Header, Envelope: r.Envelope, Beside: r.Beside, Entry: entry})
+	e.buf.WriteString(lineEnd)
+	return e.buf.Bytes(), nil
 }
 
 func (e *jsonEncoder) trailer(t *Trailer) ([]byte, error) {
@@ -88,19 +83,6 @@ func (e *jsonEncoder) trailer(t *Trailer) ([]byte, error) {
 		j.Time = entryjson.Time(t.Head.Time)
 	}
 	return e.line(&j)
-}
-
-// viewOf returns the view of a record as it appears in a line.
-func viewOf(r *chain.Record) ([]byte, error) {
-	e, err := r.Decode()
-	if err != nil {
-		return nil, err
-	}
-	var buf bytes.Buffer
-	v := entryjson.New(&e)
-	v.Actor = "" // verifiers of all releases compare these bytes; the actor is among the extensions
-	line, err := encodeLine(&buf, v)
-	return bytes.TrimSuffix(line, []byte("\n")), err
 }
 
 type jsonDecoder struct {
@@ -134,29 +116,34 @@ func (d *jsonDecoder) read() (line []byte, _ error) {
 	}
 }
 
-// line reads a line into v.
+// line reads a line into v. The line must be identical to v's own encoding. This rejects unknown members, names in
+// another case, other base64 for the same bytes, and extra white space.
 func (d *jsonDecoder) line(v any) error {
 	line, err := d.read()
 	if err != nil {
 		return err
 	}
-	return parseLine(line, v, new(bytes.Buffer))
+	if err := decodeLine(line, v); err != nil {
+		return err
+	}
+	var again bytes.Buffer
+	if err := writeLine(&again, v); err != nil {
+		return fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	if !bytes.Equal(line, again.Bytes()) {
+		return errNotCanonical
+	}
+	return nil
 }
 
-// parseLine decodes a line into v. The line must be identical to v's own encoding, for which it uses buf. This rejects
-// unknown members, names in another case, other base64 for the same bytes, and extra white space.
-func parseLine(line []byte, v any, buf *bytes.Buffer) error {
+var errNotCanonical = fmt.Errorf("%w: a line is not in the canonical form", ErrFormat)
+
+// decodeLine decodes a line into v, which must have a field for each member.
+func decodeLine(line []byte, v any) error {
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(v); err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, unexpected(err))
-	}
-	again, err := encodeLine(buf, v)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrFormat, err)
-	}
-	if !bytes.Equal(line, again) {
-		return fmt.Errorf("%w: a line is not in the canonical form", ErrFormat)
 	}
 	return nil
 }
@@ -224,30 +211,6 @@ func (d *jsonDecoder) readAhead() {
 		}
 		return results
 	})
-}
-
-// parseRecord decodes the line of an entry, and checks its view. It uses buf as parseLine does.
-func parseRecord(line []byte, buf *bytes.Buffer) (chain.Record, error) {
-	var j jsonRecord
-	if err := parseLine(line, &j, buf); err != nil {
-		return chain.Record{}, err
-	}
-	rec := chain.Record{Sequence: j.Sequence, Header: j.Header, Envelope: j.Envelope, Beside: j.Beside}
-	return rec, checkView(&rec, j.Entry)
-}
-
-// checkView compares the view in a line with the entry's bytes, since auditors read the view. If
-// the bytes can't be decoded, verification reports that. A line may omit the view.
-func checkView(rec *chain.Record, got json.RawMessage) error {
-	if len(got) == 0 {
-		return nil
-	}
-	want, err := viewOf(rec)
-	if err == nil && !bytes.Equal(got, want) {
-		return &chain.BadEntryError{Sequence: rec.Sequence, Part: PartView,
-			Err: errors.New("its line shows other values than were recorded; the line was edited, or reformatted by a JSON tool")}
-	}
-	return nil
 }
 
 func (d *jsonDecoder) trailer() (Trailer, error) {

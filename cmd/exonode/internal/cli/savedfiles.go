@@ -42,9 +42,18 @@ func (r *savedLines) Read(p []byte) (n int, err error) {
 		if end := bytes.LastIndexByte(p[:n], '\n'); end >= 0 {
 			r.size = n - end - 1
 		}
-		n = len(slices.DeleteFunc(p[:n], func(b byte) bool { return b == '\r' }))
+		n = len(dropCarriageReturns(p[:n]))
 	}
 	return n, err
+}
+
+// dropCarriageReturns changes a text in place.
+func dropCarriageReturns(text []byte) []byte {
+	kept := text[:0]
+	for part := range bytes.SplitSeq(text, []byte("\r")) {
+		kept = append(kept, part...)
+	}
+	return kept
 }
 
 // printed returns the policy or the checkpoint in the JSON output of the command that printed it: the output format
