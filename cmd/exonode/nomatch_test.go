@@ -47,3 +47,26 @@ func TestNoMatch(t *testing.T) {
 		}
 	}
 }
+
+// TestNoMatchBeyondSample checks the hints about entries that are older than those whose payloads the hints read.
+func TestNoMatchBeyondSample(t *testing.T) {
+	n := clienttest.Start(t)
+	submit := func(lines string) { succeed(t, n, lines, "submit", "--file", "-", "--source", "web-01") }
+	submit(`{"kind":"m365.audit","time":"2020-03-04T09:00:01Z","data":{"AuditData":"{\"ClientIP\":\"a\"}","by":"Ann Lee"}}
+		{"kind":"host.log","data":{"by":"Bob"}}`)
+	submit(strings.Repeat(`{"kind":"web.request","time":"2020-01-01T00:00:00Z","data":{}}`+"\n", 2100))
+
+	for args, want := range map[string]string{
+		`--where|data.AuditData.ClientIP == "a"`:                                    `(?s)^no entry matches\nwarning: left out 1 entry.*JSON that is stored as a string`,
+		`--where|data.AuditData.ClientIP == "a"|--kind|m365.audit`:                  `--json-columns AuditData`,
+		"--to-time|2021-01-01T00:00:00Z|--person|Ann Lee":                           `use --from-event-time`,
+		"--to-time|2019-01-01T00:00:00Z|--person|Ann Lee":                           `^no entry matches\n$`,
+		"--from-time|2019-01-01T00:00:00Z|--to-time|2200-01-01T00:00:00Z|--text|zz": `^no entry matches\n$`,
+		"--to-event-time|2019-01-01T00:00:00Z|--text|Bob":                           `\(host.log\) has no event time`,
+	} {
+		stdout, stderr := succeed(t, n, "", strings.Split("list|"+args, "|")...)
+		if stdout != "" || !regexp.MustCompile(want).MatchString(stderr) {
+			t.Errorf("list %s: got %q and %q, want %s", args, stdout, stderr, want)
+		}
+	}
+}

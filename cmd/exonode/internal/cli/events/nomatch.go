@@ -31,7 +31,7 @@ func (s emptySearch) noActors(ctx context.Context) string {
 	if s.query.Filter.Actor == "" {
 		return ""
 	}
-	query := client.ListQuery{Filter: chain.Filter{Workspace: s.query.Filter.Workspace}, Reverse: true, PageSize: similarEntries}
+	query := client.ListQuery{Filter: chain.Filter{Workspace: s.query.Filter.Workspace}, Reverse: true, PageSize: few}
 	n := 0
 	for e, err := range s.reader.List(ctx, query) {
 		if err != nil || e.Header.Actor() != "" {
@@ -46,9 +46,9 @@ func (s emptySearch) noActors(ctx context.Context) string {
 }
 
 // explain tells the user that no entry matches, with the causes that the entries show. These are a
-// courtesy, so errors are ignored, and they get little more time than the search took.
+// courtesy, so errors are ignored, and each reads only a sample of the payloads.
 func (s emptySearch) explain(ctx context.Context, pr *cli.Printer) {
-	ctx, cancel := context.WithTimeout(ctx, similarTimeout+s.took)
+	ctx, cancel := context.WithTimeout(ctx, similarTimeout+s.took/4)
 	defer cancel()
 	within := ""
 	if s.confined {
@@ -69,10 +69,18 @@ func (s emptySearch) explain(ctx context.Context, pr *cli.Printer) {
 	}
 }
 
-// newest returns the newest entry that matches a filter and satisfies ok, or nil. It reads at most limit
-// entries, or all if that is 0. It skips the cluster's own entries, which are never imported.
-func (s emptySearch) newest(ctx context.Context, f chain.Filter, limit int, ok func(*client.Entry) bool) *client.Entry {
-	q := client.ListQuery{Filter: f, From: s.query.From, To: s.query.To, Reverse: true, PageSize: limit}
+const (
+	// few is how many entries are enough to find an example.
+	few = 20
+	// sampleSize is the most payloads that a hint reads. The search has read all of them, so a second pass would double its cost.
+	sampleSize = 2000
+)
+
+// newest returns the newest entry that matches a query and satisfies ok, or nil. It reads at most limit
+// entries. It skips the cluster's own entries, which are never imported.
+func (s emptySearch) newest(ctx context.Context, q client.ListQuery, limit int, ok func(*client.Entry) bool) *client.Entry {
+	q.Reverse = true
+	q.PageSize = limit
 	for e, err := range s.reader.List(ctx, q) {
 		if err != nil {
 			break
@@ -88,10 +96,72 @@ func (s emptySearch) newest(ctx context.Context, f chain.Filter, limit int, ok f
 	return nil
 }
 
-// few is how many entries are enough to find an example.
-const few = 20
+// first returns the first entry of a listing, or nil.
+func first(ctx context.Context, r client.Reader, q client.ListQuery) *client.Entry {
+	q.PageSize = 1
+	for e, err := range r.List(ctx, q) {
+		if err == nil {
+			return &e
+		}
+	}
+	return nil
+}
 
-// jsonInText explains a path that leads into a string which holds JSON.
+// within returns the query for a filter in the search's range.
+func (s emptySearch) within(f chain.Filter) client.ListQuery {
+	return client.ListQuery{Filter: f, From: s.query.From, To: s.query.To}
+}
+
+// sample is within, but reads at most sampleSize payloads. Its range ends at the newest entry that satisfies the other conditions.
+func (s emptySearch) sample(ctx context.Context, f chain.Filter) (q client.ListQuery, ok bool) {
+	q = s.within(f)
+	if !f.ReadsPayloads() {
+		return q, true
+	}
+	candidates := s.within(onHeaders(f))
+	candidates.Reverse = true
+	e := first(ctx, s.reader, candidates)
+	if e == nil {
+		return q, false
+	}
+	q.To = e.Sequence + 1
+	q.From = max(q.From, q.To-min(q.To, sampleSize))
+	return q, true
+}
+
+// onHeaders returns a filter without its conditions on payloads.
+func onHeaders(f chain.Filter) chain.Filter {
+	f.Text = ""
+	f.Where = ""
+	f.Person = ""
+	f.Others = ""
+	return f
+}
+
+// example returns the newest entry in the sample that matches a filter, or nil.
+func (s emptySearch) example(ctx context.Context, f chain.Filter) *client.Entry {
+	q, ok := s.sample(ctx, f)
+	if !ok {
+		return nil
+	}
+	return s.newest(ctx, q, few, nil)
+}
+
+// overlooked returns an entry that satisfies ok, and that a search with another filter may find. Before the sample, only its
+// header must match, so say nothing about its payload.
+func (s emptySearch) overlooked(ctx context.Context, f chain.Filter, limit int, ok func(*client.Entry) bool) *client.Entry {
+	q, exists := s.sample(ctx, f)
+	if !exists {
+		return nil
+	}
+	if e := s.newest(ctx, q, limit, ok); e != nil || q.From == s.query.From {
+		return e
+	}
+	return s.newest(ctx, client.ListQuery{Filter: onHeaders(f), From: s.query.From, To: q.From}, limit, ok)
+}
+
+// jsonInText explains a path that leads into a string which holds JSON. It adds an example to the node's own hint, which covers
+// all entries.
 func (s emptySearch) jsonInText(ctx context.Context) string {
 	where, err := facts.ParseSearch(s.query.Where)
 	if err != nil {
@@ -121,7 +191,7 @@ func (s emptySearch) jsonInText(ctx context.Context) string {
 	if tests == nil {
 		return ""
 	}
-	e := s.newest(ctx, f, few, nil)
+	e := s.example(ctx, f)
 	for i, test := range tests {
 		if e == nil || e.Envelope == nil || !test.Finds(new(facts.Header), e.Envelope.Payload) {
 			continue
@@ -158,7 +228,7 @@ func (s emptySearch) textPayloads(ctx context.Context) string {
 		return ""
 	}
 	f.Where = ""
-	e := s.newest(ctx, f, few, nil)
+	e := s.example(ctx, f)
 	if e == nil || !strings.HasPrefix(e.Header.Envelope.ContentType, "text/plain") || e.Envelope == nil || json.Valid(e.Envelope.Payload) {
 		return ""
 	}
@@ -175,7 +245,7 @@ func (s emptySearch) otherClock(ctx context.Context) string {
 	f.EventTimeTo = f.TimeTo
 	f.TimeFrom = 0
 	f.TimeTo = 0
-	e := s.newest(ctx, f, few, nil)
+	e := s.overlooked(ctx, f, few, func(e *client.Entry) bool { return e.Header.Time < f.EventTimeFrom || e.Header.Time >= f.EventTimeTo })
 	if e == nil {
 		return ""
 	}
@@ -192,7 +262,12 @@ func (s emptySearch) noEventTime(ctx context.Context) string {
 	f.TimeFrom = max(f.TimeFrom, f.EventTimeTo)
 	f.EventTimeFrom = 0
 	f.EventTimeTo = 0
-	e := s.newest(ctx, f, 0, func(e *client.Entry) bool { return e.Header.ClientTime == 0 })
+	oldest := first(ctx, s.reader, s.within(onHeaders(f)))
+	if oldest == nil {
+		return ""
+	}
+	f.EventTimeFrom = oldest.Header.Time // skips imported events: without a time of its own, an event has that of its commit
+	e := s.overlooked(ctx, f, 10*few, func(e *client.Entry) bool { return e.Header.ClientTime == 0 })
 	if e == nil {
 		return ""
 	}

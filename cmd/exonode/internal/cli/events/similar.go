@@ -16,13 +16,16 @@ import (
 const (
 	// similarEntries is how many of the newest entries are searched for similar names.
 	similarEntries = 1000
+	// usedEntries is how many of them the node searches for the filter's own names, in its index.
+	usedEntries    = 1 << 16
 	similarTimeout = 2 * time.Second
 )
 
 // similar returns a name that occurs in the newest entries, if the filter has a similar one that occurs in
 // no entry at all. Unless within is "", it looks only at that workspace.
 func similar(ctx context.Context, r client.Reader, f chain.Filter, within string) string {
-	if f.Workspace == "" && f.Kind == "" && f.Source == "" && f.Principal == "" {
+	names := chain.Filter{Workspace: f.Workspace, Kind: f.Kind, Source: f.Source, Principal: f.Principal}
+	if names == (chain.Filter{}) || usedLately(ctx, r, names) {
 		return ""
 	}
 	var workspaces, kinds, sources, principals []string
@@ -37,7 +40,7 @@ func similar(ctx context.Context, r client.Reader, f chain.Filter, within string
 		sources = append(sources, e.Header.Source)
 		principals = append(principals, e.Header.Principal)
 	}
-	if within == "" { // the catalog has the kinds of all workspaces
+	if within == "" && f.Kind != "" { // the catalog has the kinds of all workspaces
 		registered, _ := r.Kinds(ctx, "") // the suggestion is a courtesy
 		kinds = append(kinds, cli.NamesOfKinds(registered)...)
 	}
@@ -76,6 +79,15 @@ func similar(ctx context.Context, r client.Reader, f chain.Filter, within string
 		}
 	}
 	return ""
+}
+
+// usedLately reports whether one of the newest entries matches a filter. Asking costs much less than reading them.
+func usedLately(ctx context.Context, r client.Reader, f chain.Filter) bool {
+	head, err := r.Head(ctx)
+	if err != nil {
+		return false
+	}
+	return first(ctx, r, client.ListQuery{Filter: f, From: head.Size - min(head.Size, usedEntries), Reverse: true}) != nil
 }
 
 // unused reports whether it is certain that no readable entry matches a filter.
