@@ -13,8 +13,6 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/fsm/verifier"
 )
 
 // Errors of Follow, in addition to those for a chain that fails verification.
@@ -70,10 +68,8 @@ type Change struct {
 
 // chainState is the state of the chain at one size.
 type chainState struct {
-	voters []Voter
-	logKey [32]byte
-	origin string
-	root   chain.Hash
+	logSigners
+	root chain.Hash
 	// time is that of the newest entry.
 	time int64
 }
@@ -150,45 +146,22 @@ func VotersChange(entry uint64, before, after *checkpoint.Policy) []Change {
 // checkpoint: the signature of the old key is not enough.
 //
 // At least one checkpoint must satisfy the policy. Otherwise the chain could be anyone's. The
-// checkpoints in the chain often cover only its first entries, so the caller can pass newer
-// ones as beside. They must satisfy the whole policy, with the voters and the log key in force at
+// checkpoints in the chain often cover only its first entries, so the caller can give newer
+// ones to NewHistory. They must satisfy the whole policy, with the voters and the log key in force at
 // their size. One that satisfies only retired keys must match the chain, but doesn't count as signed.
 //
 // The source may be a [*verifier.Part]. Follow then skips the checkpoints whose last entry it lacks.
 //
-// Follow reads the chain twice: open starts each pass, and done ends it. The error wraps one of
-// those above, or comes from open or chain.Verify.
-func Follow(ctx context.Context, open func() (source chain.Source, done func(), err error), trust *checkpoint.Policy, beside []*checkpoint.Note, progress func(chain.Progress)) (*Followed, error) {
+// The error wraps one of those above, or comes from opening the chain or from chain.Verify.
+func (h *History) Follow(ctx context.Context, trust *checkpoint.Policy, progress func(chain.Progress)) (*Followed, error) {
 	if !trust.FollowsSteps() {
 		return nil, fmt.Errorf("checkpoints: %w: the trust file has no size or no group %q", ErrPlace, checkpoint.VotersGroup)
 	}
-	source, done, err := open()
-	if err != nil {
+	if err := h.complete(ctx, progress); err != nil {
 		return nil, err
 	}
-	found, err := findRecorded(ctx, source)
-	done()
-	if err != nil {
-		return nil, err
-	}
-	// Place each note after the checkpoints that the chain contained at the note's size: its
-	// signers knew those. Insert the largest note first, so that the part of found that the next
-	// search covers stays sorted.
-	beside = slices.SortedFunc(slices.Values(beside), func(a, b *checkpoint.Note) int { return cmp.Compare(b.Checkpoint.Size, a.Checkpoint.Size) })
-	at := len(found)
-	for _, note := range beside {
-		at, _ = slices.BinarySearchFunc(found[:at], note.Checkpoint.Size, func(r recorded, size uint64) int { return cmp.Compare(r.sequence, size) })
-		found = slices.Insert(found, at, recorded{note: note})
-	}
-	if source, done, err = open(); err != nil {
-		return nil, err
-	}
-	defer done()
-	c, err := foldRecorded(ctx, source, found, trust.Size, progress)
-	if err != nil {
-		return nil, err
-	}
-	found = slices.DeleteFunc(found, func(r recorded) bool { return r.sequence > 0 && r.root.IsZero() }) // a gap hides its tree
+	c := h.folded
+	beside := slices.SortedFunc(slices.Values(h.beside), func(a, b *checkpoint.Note) int { return cmp.Compare(b.Checkpoint.Size, a.Checkpoint.Size) })
 	out := &Followed{Policy: trust, Entries: c.entries, Time: c.time}
 	for _, l := range trust.Logs {
 		if slices.Contains(c.origins, l.Key.Name) {
@@ -210,13 +183,35 @@ func Follow(ctx context.Context, open func() (source chain.Source, done func(), 
 	if err := c.knows(trust, out.Origin); err != nil {
 		return nil, err
 	}
-	if out, err = out.along(c, found); err != nil {
+	out, err := out.along(c, c.checkpoints(beside))
+	if err != nil {
 		return nil, err
 	}
 	if newest := c.keys[len(c.keys)-1]; newest.entry >= out.Policy.Size {
 		out.Unconfirmed = newest.entry
 	}
 	return out, nil
+}
+
+// checkpoints returns the recorded checkpoints, with some others among them. Those must be sorted, the largest first.
+func (c *folded) checkpoints(beside []*checkpoint.Note) []recorded {
+	var found []recorded
+	for _, r := range c.recorded {
+		r.chainState = c.states[r.note.Checkpoint.Size]
+		if !r.root.IsZero() { // otherwise, a gap hides its tree
+			found = append(found, r)
+		}
+	}
+	// Place each note after the checkpoints that the chain contained at the note's size: its
+	// signers knew those. The largest note comes first, so the part of found that the next
+	// search covers stays sorted.
+	at := len(found)
+	for _, note := range beside {
+		size := note.Checkpoint.Size
+		at, _ = slices.BinarySearchFunc(found[:at], size, func(r recorded, size uint64) int { return cmp.Compare(r.sequence, size) })
+		found = slices.Insert(found, at, recorded{note: note, chainState: c.states[size]})
+	}
+	return found
 }
 
 // along updates the policy from one checkpoint to the next. Checkpoints that are older than the
@@ -278,30 +273,6 @@ func (f *Followed) along(c *folded, found []recorded) (*Followed, error) {
 	return out, broken
 }
 
-// findRecorded lists the chain.checkpoint entries.
-func findRecorded(ctx context.Context, source chain.Source) ([]recorded, error) {
-	var found []recorded
-	for r, err := range source.Records(ctx, 0, source.Size()) {
-		if err != nil {
-			return nil, err
-		}
-		h, err := chain.DecodeHeader(r.Header)
-		if err != nil || h.Kind != catalog.KindChainCheckpoint || h.Workspace != catalog.SystemWorkspace {
-			continue // chain.Verify will report what can't be read
-		}
-		e, err := r.Check()
-		if err != nil || e.Envelope == nil {
-			continue
-		}
-		note, err := recordedNote(e.Envelope.Payload)
-		if err != nil || note.Checkpoint.Size > r.Sequence {
-			continue
-		}
-		found = append(found, recorded{sequence: r.Sequence, note: note})
-	}
-	return found, nil
-}
-
 // recordedNote returns the note in the payload of a chain.checkpoint entry.
 func recordedNote(payload []byte) (*checkpoint.Note, error) {
 	var p catalog.ChainCheckpoint
@@ -309,17 +280,6 @@ func recordedNote(payload []byte) (*checkpoint.Note, error) {
 		return nil, err
 	}
 	return checkpoint.ParseNote([]byte(p.Note))
-}
-
-// folded is what the entries of a whole chain say about its log.
-type folded struct {
-	keys logKeyHistory
-	// origins are the log's names, one per epoch.
-	origins []string
-	// trusted is the chain's state at the trust file's size.
-	trusted *fsm.View
-	entries uint64
-	time    int64
 }
 
 // knows returns an error if the chain never had the trust file's log key, or had other voters at
@@ -332,67 +292,9 @@ func (c *folded) knows(p *checkpoint.Policy, origin string) error {
 		named := func(v Voter) bool {
 			return slices.ContainsFunc(v.Keys, func(k checkpoint.Key) bool { return bytes.Equal(k.Public, key.Public) })
 		}
-		if !slices.ContainsFunc(Voters(c.trusted), named) {
+		if !slices.ContainsFunc(c.signersAt(p.Size).voters, named) {
 			return fmt.Errorf("checkpoints: %w: in the chain's first %d entries, the key of %s belongs to no voter", ErrNoAnchor, p.Size, key.Name)
 		}
 	}
 	return nil
-}
-
-// foldRecorded verifies the chain, and adds the voters, key and root at each checkpoint's size.
-func foldRecorded(ctx context.Context, source chain.Source, found []recorded, trusted uint64, progress func(chain.Progress)) (*folded, error) {
-	out := new(folded)
-	at := make(map[uint64][]*chainState)
-	for i := range found {
-		size := found[i].note.Checkpoint.Size
-		at[size] = append(at[size], &found[i].chainState)
-	}
-	note := func(h *chain.Header, v *fsm.View, root func() chain.Hash) {
-		seq := h.Sequence
-		if key := v.Genesis().LogKey; len(out.keys) == 0 || out.keys[len(out.keys)-1].public != key {
-			out.keys = append(out.keys, logKey{key, seq})
-		}
-		if len(out.origins) == 0 || out.origins[len(out.origins)-1] != v.Origin() {
-			out.origins = append(out.origins, v.Origin())
-		}
-		out.entries = seq + 1
-		out.time = h.Time
-		if seq < trusted {
-			out.trusted = v
-		}
-		for _, s := range at[seq+1] {
-			*s = chainState{Voters(v), v.Genesis().LogKey, v.Origin(), root(), h.Time}
-		}
-	}
-	err := verifyEach(ctx, source, progress, note)
-	if err == nil && len(out.origins) == 0 {
-		err = fmt.Errorf("checkpoints: %w: it is empty", ErrOlder)
-	}
-	return out, err
-}
-
-// verifyEach verifies a chain, or a part of one. After each entry, it calls visit with its header, the state and the tree's root.
-func verifyEach(
-	ctx context.Context, source chain.Source, progress func(chain.Progress),
-	visit func(h *chain.Header, v *fsm.View, root func() chain.Hash),
-) error {
-	if part, ok := source.(*verifier.Part); ok {
-		after := func(e *chain.Entry, s verifier.State) error {
-			visit(&e.Header, s.View(), part.Root)
-			return nil
-		}
-		return part.Verify(ctx, 0, 0, verifier.Observer{Progress: progress, After: after}).Err()
-	}
-	replay := fsm.NewReplay()
-	tree := new(chain.Tree)
-	check := func(e *chain.Entry) error {
-		if err := replay.Check(e); err != nil {
-			return err
-		}
-		tree.Append(e.Record.Header, nil)
-		visit(&e.Header, replay.View(), tree.Root)
-		return nil
-	}
-	_, err := chain.Verify(ctx, source, chain.VerifyOptions{Progress: progress, Scratch: verifier.Scratch, Check: check})
-	return err
 }

@@ -35,7 +35,8 @@ func (c *cluster) follow(size uint64, trust *checkpoint.Policy) (*Followed, erro
 }
 
 func (c *cluster) followBeside(size uint64, trust *checkpoint.Policy, beside ...*checkpoint.Note) (*Followed, error) {
-	return Follow(c.t.Context(), func() (chain.Source, func(), error) { return source{c.members["n1"], size}, func() {}, nil }, trust, beside, nil)
+	open := func() (chain.Source, func(), error) { return source{c.members["n1"], size}, func() {}, nil }
+	return NewHistory(open, beside...).Follow(c.t.Context(), trust, nil)
 }
 
 func (c *cluster) policy() *checkpoint.Policy {
@@ -140,15 +141,7 @@ func TestFollowOldNote(t *testing.T) {
 		c.vote("n1", "n2", "n4")
 		time.Sleep(time.Minute)
 		last := c.policy()
-		var cosigners []string
-		for _, v := range Voters(c.members["n1"].fsm.View()) {
-			cosigners = append(cosigners, v.cosigner())
-		}
-		b, err := json.Marshal(catalog.ChainCheckpoint{TreeSize: int64(old.Checkpoint.Size), RootHash: old.Checkpoint.Root.String(), Cosigners: cosigners, Note: string(old.Bytes())})
-		c.must(err)
-		p := c.event(catalog.KindChainCheckpoint, "old", string(b))
-		p.Workspace, p.Source, p.Principal = "system", "exonode:node", "node:n1"
-		c.seal(p)
+		c.recordAgain(old)
 		if notes := c.recorded(); notes[len(notes)-1].Checkpoint.Size != old.Checkpoint.Size {
 			t.Fatal("the old note is not in the chain")
 		}

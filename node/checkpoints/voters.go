@@ -22,16 +22,25 @@ type Voter struct {
 // recorded.
 func Voters(v *fsm.View) []Voter {
 	var out []Voter
-	for _, s := range v.Configuration().Servers {
-		voter := Voter{NodeID: fsm.NodeID(s.ID)}
-		if !s.Voter || v.Removed(voter.NodeID) {
-			continue
-		}
-		n, _ := v.Node(voter.NodeID)
-		voter.Keys = parseKeys([]string{n.CosignKey, n.MLDSAKey}) // skips empty ones
-		out = append(out, voter)
+	for _, m := range votingMembers(v) {
+		out = append(out, Voter{m.nodeID, parseKeys([]string{m.cosignKey, m.mldsaKey})}) // skips empty keys
 	}
-	slices.SortFunc(out, func(a, b Voter) int { return strings.Compare(a.NodeID, b.NodeID) })
+	return out
+}
+
+// votingMember is a Voter whose keys aren't parsed yet.
+type votingMember struct{ nodeID, cosignKey, mldsaKey string }
+
+func votingMembers(v *fsm.View) []votingMember {
+	var out []votingMember
+	for _, s := range v.Configuration().Servers {
+		id := fsm.NodeID(s.ID)
+		if s.Voter && !v.Removed(id) {
+			n, _ := v.Node(id)
+			out = append(out, votingMember{id, n.CosignKey, n.MLDSAKey})
+		}
+	}
+	slices.SortFunc(out, func(a, b votingMember) int { return strings.Compare(a.nodeID, b.nodeID) })
 	return out
 }
 

@@ -87,7 +87,7 @@ func TestOneVerifier(t *testing.T) {
 		"cmd/exonode/internal/cli/govern/policytry.go",  // evaluates another policy
 		"fsm/verifier/lost.go",
 		"fsm/verifier/verifier.go",
-		"node/checkpoints/follow.go", // follows the signers of a chain
+		"node/checkpoints/history.go", // follows the signers of a chain
 		"test/sim/verdicts.go",
 	}
 	calls := regexp.MustCompile(`\b(chain\.Verify|export\.Verify|fsm\.NewAudit)\(`)

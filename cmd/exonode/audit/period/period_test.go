@@ -338,10 +338,10 @@ func TestFollow(t *testing.T) {
 	if _, _, err := c.report(t.Context(), &in, nil); err != nil {
 		t.Fatal(err)
 	}
-	f, err := checkpoints.Follow(t.Context(), func() (chain.Source, func(), error) {
+	f, err := checkpoints.NewHistory(func() (chain.Source, func(), error) {
 		part, _, err := in.OpenPart()
 		return part, func() {}, err
-	}, trust, []*checkpoint.Note{c.note}, nil)
+	}, c.note).Follow(t.Context(), trust, nil)
 	if must(f, err).Signed != c.note.Checkpoint.Size || len(f.Changes) < 2 {
 		t.Errorf("%d entries are signed, after the changes %v", f.Signed, f.Changes)
 	}

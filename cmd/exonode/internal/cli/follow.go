@@ -27,11 +27,10 @@ func (codes ErrorCodes) Wrap(err error, prefix string) error {
 	return err
 }
 
-// FollowFrom verifies a chain against a policy and returns the newest policy. beside lists the checkpoints
-// that came with the chain.
-func (a *App) FollowFrom(ctx context.Context, open func() (chain.Source, func(), error), policy *checkpoint.Policy, beside []*checkpoint.Note) (*checkpoints.Followed, error) {
+// FollowFrom verifies a chain against a policy and returns the newest policy.
+func (a *App) FollowFrom(ctx context.Context, history *checkpoints.History, policy *checkpoint.Policy) (*checkpoints.Followed, error) {
 	bar := a.LongProgress("following", 0)
-	f, err := checkpoints.Follow(ctx, open, policy, beside, func(p chain.Progress) { bar.Set(p.Done) })
+	f, err := history.Follow(ctx, policy, func(p chain.Progress) { bar.Set(p.Done) })
 	bar.Done()
 	if err = followCodes.Wrap(err, ""); Is[*Failure](err) {
 		return nil, err

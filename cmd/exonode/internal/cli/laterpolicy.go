@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/internal/text/plural"
@@ -27,15 +26,13 @@ type FollowedCopy struct {
 // later, if it has the keys that were in force at the copy's end, as current or as retired ones.
 //
 // Don't use it for a chain that should be current: there, a later policy shows a rollback.
-func (a *App) FollowCopy(ctx context.Context, open func() (chain.Source, func(), error), policy *checkpoint.Policy, beside []*checkpoint.Note) (FollowedCopy, error) {
-	source, done, err := open()
+func (a *App) FollowCopy(ctx context.Context, history *checkpoints.History, policy *checkpoint.Policy) (FollowedCopy, error) {
+	size, err := history.Size()
 	if err != nil {
 		return FollowedCopy{}, err
 	}
-	size := source.Size()
-	done()
 	if size == 0 || policy.Size <= size {
-		f, err := a.FollowFrom(ctx, open, policy, beside)
+		f, err := a.FollowFrom(ctx, history, policy)
 		if err != nil {
 			return FollowedCopy{}, err
 		}
@@ -44,8 +41,8 @@ func (a *App) FollowCopy(ctx context.Context, open func() (chain.Source, func(),
 	// signedAtEnd takes no change of keys from the chain, so retired keys can't name successors there.
 	signedAtEnd := func(keys checkpoint.Policy) (*checkpoints.Followed, error) {
 		keys.Size = size
-		f, err := a.FollowFrom(ctx, open, &keys, beside)
-		for _, note := range beside {
+		f, err := a.FollowFrom(ctx, history, &keys)
+		for _, note := range history.Beside() {
 			if err == nil { // FollowFrom accepts successors of the log's key, but a later policy would name them
 				_, err = keys.Verify(note)
 			}
@@ -63,7 +60,7 @@ func (a *App) FollowCopy(ctx context.Context, open func() (chain.Source, func(),
 		}
 	}
 	const earlier = "use a trust file that was exported before that, or the result of `exonode trust follow` for such a file"
-	switch _, err = a.FollowFrom(ctx, open, policy, beside); {
+	switch _, err = a.FollowFrom(ctx, history, policy); {
 	case errors.Is(err, checkpoints.ErrOlder):
 		return FollowedCopy{}, Failf(CodeStale, "if voters or keys have changed since, "+earlier+"; otherwise, the chain may be forged",
 			"the trust file knows of %s, and its keys have not signed this chain's end: %s", plural.Of(newer, "newer entry"), PlainText(unfit))

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/fsm/verifier"
+	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 )
@@ -60,11 +61,11 @@ func (t *TargetFlags) Check() error {
 // Live reports whether the chain is that of a running node.
 func (t *TargetFlags) Live() bool { return t.Data == "" && t.File == "" }
 
-// Again returns an error if the chain comes from standard input. Call it if the chain must be read
+// Again returns an error if the chain comes from standard input. Call it if the chain may be read
 // more than once.
 func (t *TargetFlags) Again() error {
 	if t.File == "-" {
-		return Usagef("--file is -, but --trust reads the chain several times: give it as a file")
+		return Usagef("--file is -, but --trust may have to read the chain again: give it as a file")
 	}
 	return nil
 }
@@ -80,6 +81,8 @@ type Target struct {
 	Close func()
 	// Each, unless nil, gets the entries that App.Verify accepts, like verifier.Observer.After.
 	Each func(*chain.Entry) error
+	// History, unless nil, gets them too, so that following a trust file needs no pass of its own.
+	History *checkpoints.History
 }
 
 // ExtractError is the error of OpenTarget for a file that is an extract. It has the open file, since a pipe can be read only once.

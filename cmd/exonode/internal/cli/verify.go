@@ -126,8 +126,15 @@ func (a *App) Verify(ctx context.Context, t *Target) (*Verification, error) {
 	bar := a.LongProgress("verifying "+t.Name, t.Source.Size())
 	t.IndexProgress = bar.Indexes
 	o := verifier.Observer{Progress: func(p chain.Progress) { bar.Set(p.Done) }}
-	if t.Each != nil {
-		o.After = func(e *chain.Entry, _ verifier.State) error { return t.Each(e) }
+	gathersHistory := t.History != nil && t.From() == 0
+	o.After = func(e *chain.Entry, state verifier.State) error {
+		if gathersHistory {
+			t.History.Add(e, state)
+		}
+		if t.Each == nil {
+			return nil
+		}
+		return t.Each(e)
 	}
 	r, err := verifier.Verify(ctx, t.Chain, o)
 	bar.Done()

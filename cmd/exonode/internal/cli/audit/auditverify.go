@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/cmd/exonode/audit/auditreport"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/node/checkpoints"
 )
 
 func auditVerifyCommand(a *cli.App) *cobra.Command {
@@ -251,7 +252,7 @@ func (v *reportVerification) cover(ctx context.Context, a *cli.App, in *auditrep
 		}
 		return r, func() { _ = file.Close() }, nil // it was only read
 	}
-	f, err := a.FollowCopy(ctx, open, policy, notes)
+	f, err := a.FollowCopy(ctx, checkpoints.NewHistory(open, notes...), policy)
 	if err == nil {
 		v.Covered = &f.Signed
 		v.Newer = f.Newer

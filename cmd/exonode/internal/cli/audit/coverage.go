@@ -9,11 +9,12 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/node/checkpoints"
 )
 
 // checkCoverage finds how many entries of a verified chain are covered by a checkpoint that satisfies a policy. With full, it
 // has to be all of them. A node's chain keeps growing, so the command fetches a checkpoint that covers what it has
-// verified.
+// verified, and reads the chain again. Any other target has its history from the verification.
 func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.Target, v *cli.Verification, policy *checkpoint.Policy, beside *checkpoint.Note, full bool) error {
 	if v.From > 0 {
 		return cli.Usagef("--trust requires a chain from entry 0: this export begins at entry %d", v.From)
@@ -22,10 +23,7 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 		return cli.Failf(cli.CodeStale, moreCoverage(t, beside.Checkpoint.Size, true), "the checkpoint covers %d entries, but the chain has only %d", beside.Checkpoint.Size, v.Size)
 	}
 	open := targetOpener(ctx, a, t)
-	notes := []*checkpoint.Note{beside}
-	if beside == nil {
-		notes = nil
-	}
+	notes := notesOf(beside)
 	if node, live := s.Source.(livechain.Source); live && full {
 		size := v.Size
 		if beside != nil { // the chain has to contain that one, too
@@ -40,7 +38,11 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 			return livechain.Source{Reader: node.Reader, End: note.Checkpoint.Size}, func() {}, nil
 		}
 	}
-	f, err := followTarget(ctx, a, t.File != "" && endsBeforeChange(policy, v.Size), open, policy, notes)
+	history := s.History
+	if t.Live() {
+		history = checkpoints.NewHistory(open, notes...)
+	}
+	f, err := followTarget(ctx, a, t.File != "" && endsBeforeChange(policy, v.Size), history, policy)
 	if err != nil {
 		return err
 	}
@@ -54,6 +56,14 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 	return nil
 }
 
+// notesOf returns a list with the checkpoint, unless that is nil.
+func notesOf(note *checkpoint.Note) []*checkpoint.Note {
+	if note == nil {
+		return nil
+	}
+	return []*checkpoint.Note{note}
+}
+
 // endsBeforeChange reports whether a chain of some size ends before a change of keys that a policy was followed through.
 func endsBeforeChange(policy *checkpoint.Policy, size uint64) bool {
 	return slices.ContainsFunc(policy.Retired, func(r checkpoint.Retired) bool { return size <= r.Size })
@@ -61,13 +71,11 @@ func endsBeforeChange(policy *checkpoint.Policy, size uint64) bool {
 
 // followTarget verifies a chain against a policy. A later policy shows a rollback, unless the chain is an earlier export: a
 // followed policy replaces the caller's previous one, so it must accept the exports of that time.
-func followTarget(
-	ctx context.Context, a *cli.App, earlier bool, open func() (chain.Source, func(), error), policy *checkpoint.Policy, notes []*checkpoint.Note,
-) (cli.FollowedCopy, error) {
+func followTarget(ctx context.Context, a *cli.App, earlier bool, history *checkpoints.History, policy *checkpoint.Policy) (cli.FollowedCopy, error) {
 	if earlier {
-		return a.FollowCopy(ctx, open, policy, notes)
+		return a.FollowCopy(ctx, history, policy)
 	}
-	f, err := a.FollowFrom(ctx, open, policy, notes)
+	f, err := a.FollowFrom(ctx, history, policy)
 	if err != nil {
 		return cli.FollowedCopy{}, err
 	}

@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/verified"
 	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/checkpoints"
 )
 
 // memory is what earlier checks with a trust file have left. The zero value has nothing, and keeps nothing.
@@ -62,39 +62,25 @@ func (m memory) expectsLog() bool {
 	return slices.ContainsFunc(m.marks, func(mark extract.Mark) bool { return mark.Log != nil })
 }
 
-// checkExport compares a chain's export with the newest complete extract that was checked. Otherwise, a provider could hand a
-// customer the chain's first entries in place of their log.
-func (m memory) checkExport(ctx context.Context, open func() (chain.Source, func(), error), size uint64) error {
-	var newest extract.Mark
+// newestLog returns the mark of the newest complete extract that was checked, or the zero Mark.
+func (m memory) newestLog() (newest extract.Mark) {
 	for _, mark := range m.marks {
 		if mark.Log != nil && mark.Size > newest.Size {
 			newest = mark
 		}
 	}
-	if newest.Log == nil {
+	return newest
+}
+
+// checkExport compares a chain's export with newestLog. Otherwise, a provider could hand a customer the chain's first entries
+// in place of their log. The history must have wanted that size.
+func (m memory) checkExport(history *checkpoints.History, size uint64) error {
+	newest := m.newestLog()
+	if newest.Log == nil || size >= newest.Size && history.Root(newest.Size) == newest.Root {
 		return nil
 	}
-	differs := inconclusive("ask for an extract of your workspace; if you did ask for this export, pass --no-memory",
+	return inconclusive("ask for an extract of your workspace; if you did ask for this export, pass --no-memory",
 		"this is the export of a chain, and it lacks entries of the extract that you have checked before")
-	if size < newest.Size {
-		return differs
-	}
-	source, closeSource, err := open()
-	if err != nil {
-		return err
-	}
-	defer closeSource()
-	var tree chain.Tree
-	for r, err := range source.Records(ctx, 0, newest.Size) {
-		if err != nil {
-			return err
-		}
-		tree.Append(r.Header, func(int, uint64, []byte) {})
-	}
-	if tree.Root() != newest.Root {
-		return differs
-	}
-	return nil
 }
 
 func inconclusive(hint, format string, args ...any) error {

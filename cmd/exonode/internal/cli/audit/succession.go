@@ -115,7 +115,7 @@ func (s *succession) step(ctx context.Context, c *client.Client) error {
 	open := func() (chain.Source, func(), error) {
 		return livechain.Source{Reader: c.Reader, End: newest.Sequence + 1}, func() {}, nil
 	}
-	f, err := checkpoints.Follow(ctx, open, withoutOlderKeys(s.followed), nil, nil)
+	f, err := checkpoints.NewHistory(open).Follow(ctx, withoutOlderKeys(s.followed), nil)
 	if !cli.Is[*client.UnreachableError](err) && !cli.Is[*api.Error](err) { // those may pass
 		s.examined = newest.Hash
 	}

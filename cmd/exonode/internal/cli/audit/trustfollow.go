@@ -167,7 +167,7 @@ func followTrust(cmd *cobra.Command, a *cli.App, t *cli.TargetFlags, policy *che
 	if err := t.Again(); err != nil {
 		return nil, false, err
 	}
-	f, err = a.FollowFrom(ctx, targetOpener(ctx, a, t), policy, nil)
+	f, err = a.FollowFrom(ctx, checkpoints.NewHistory(targetOpener(ctx, a, t)), policy)
 	return f, false, err
 }
 
@@ -267,7 +267,7 @@ func followedBy(policy *checkpoint.Policy, origin string, steps []*checkpoint.St
 	return f, nil
 }
 
-// targetOpener opens a target once for each pass of FollowFrom.
+// targetOpener opens a target for each pass of a checkpoints.History.
 func targetOpener(ctx context.Context, a *cli.App, t *cli.TargetFlags) func() (chain.Source, func(), error) {
 	return func() (chain.Source, func(), error) {
 		s, err := a.OpenTarget(ctx, t)

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 )
@@ -139,6 +141,12 @@ link.`,
 			if err != nil {
 				return badTarget(&a.Printer, &t, err)
 			}
+			asksOnlyForTrust := t.File != "" && beside == nil && !fullCoverage
+			earlier, damaged := recall(trust.Policy, policy, noMemory || !asksOnlyForTrust)
+			if policy != nil && !t.Live() {
+				s.History = checkpoints.NewHistory(targetOpener(cmd.Context(), a, &t), notesOf(beside)...)
+				s.History.Want(earlier.newestLog().Size)
+			}
 			v, unfinished := a.Verify(cmd.Context(), s)
 			if t.Live() {
 				defer s.Close()
@@ -156,12 +164,8 @@ link.`,
 					return err
 				}
 			}
-			if asksOnlyForTrust := t.File != "" && beside == nil && !fullCoverage; asksOnlyForTrust && !v.IsBad() {
-				earlier, err := recall(trust.Policy, policy, noMemory)
-				if err == nil {
-					err = earlier.checkExport(cmd.Context(), targetOpener(cmd.Context(), a, &t), v.Size)
-				}
-				if err != nil {
+			if !v.IsBad() {
+				if err := cmp.Or(damaged, earlier.checkExport(s.History, v.Size)); err != nil {
 					return err
 				}
 			}

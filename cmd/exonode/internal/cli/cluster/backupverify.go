@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm/verifier"
+	"github.com/exonode/exonode/node/checkpoints"
 )
 
 func backupVerifyCommand(a *cli.App) *cobra.Command {
@@ -88,15 +89,19 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	if !in.piped {
-		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}, Each: each})
-	}
-	if v.OK && policy != nil {
+	var history *checkpoints.History
+	if policy != nil {
 		var notes []*checkpoint.Note
 		if s.Checkpoint != nil {
 			notes = append(notes, s.Checkpoint)
 		}
-		f, err := a.FollowCopy(ctx, func() (chain.Source, func(), error) { return s, func() {}, nil }, policy, notes)
+		history = checkpoints.NewHistory(func() (chain.Source, func(), error) { return s, func() {}, nil }, notes...)
+	}
+	if !in.piped {
+		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}, Each: each, History: history})
+	}
+	if v.OK && policy != nil {
+		f, err := a.FollowCopy(ctx, history, policy)
 		if err != nil {
 			return nil, nil, err
 		}
