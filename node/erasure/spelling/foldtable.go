@@ -8,9 +8,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// form is the result of foldUnicode for one character.
+// form has what searches make of one character.
 type form struct {
-	text string
+	// text is the result of foldUnicode, and loose that of withoutAccent.
+	text, loose string
 	// combines is set if the text may compose with what precedes it.
 	combines bool
 }
@@ -33,7 +34,7 @@ func newPage(first rune) *[pageSize]form {
 	page := new([pageSize]form)
 	for i := range rune(pageSize) {
 		text := foldUnicode(nil, utf8.AppendRune(nil, first+i))
-		page[i] = form{string(text), len(text) > 0 && !norm.NFC.Properties(text).BoundaryBefore()}
+		page[i] = form{string(text), withoutAccent(plain(first + i)), len(text) > 0 && !norm.NFC.Properties(text).BoundaryBefore()}
 	}
 	return page
 }

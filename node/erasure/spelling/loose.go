@@ -2,6 +2,7 @@ package spelling
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -16,32 +17,27 @@ var baseLetters = map[rune]string{'ß': "ss", 'æ': "ae", 'œ': "oe", 'ø': "o",
 // and Muller are equal. If origins isn't nil, it gets the offset in text of each byte of the result, and then that of the end.
 func loosen(text []byte, origins *[]int) []byte {
 	out := make([]byte, 0, len(text))
-	var previous rune
-	add := func(r rune, at int) {
-		if isAccent(r) || spellsAccent(previous, r, text[at:]) {
-			return
+	for at := 0; at < len(text); {
+		start := len(out)
+		out = appendOrdinary(out, text[at:])
+		end := at + len(out) - start
+		for i := at; origins != nil && i < end; i++ {
+			*origins = append(*origins, i)
 		}
-		previous = r
-		out = utf8.AppendRune(out, r)
-		for origins != nil && len(*origins) < len(out) {
-			*origins = append(*origins, at)
+		if end == len(text) {
+			break
 		}
-	}
-	for at, r := range string(text) {
-		if r >= utf8.RuneSelf {
-			for _, base := range withoutAccent(plain(r)) {
-				add(base, at)
+		r, size := utf8.DecodeRune(text[end:])
+		at = end + size
+		for _, c := range []byte(formOf(r).loose) {
+			if maySpellAccent(lastByte(out), c) && letterFollows(text[at:]) {
+				continue
 			}
-			continue
+			out = append(out, c)
+			if origins != nil {
+				*origins = append(*origins, end)
+			}
 		}
-		c := asciiForms[r]
-		if origins != nil || c == 'a' || c == 'e' {
-			add(rune(c), at)
-			continue
-		}
-		// A search by person loosens every payload, so most characters skip the call.
-		previous = rune(c)
-		out = append(out, c)
 	}
 	if origins != nil {
 		*origins = append(*origins, len(text))
@@ -49,27 +45,55 @@ func loosen(text []byte, origins *[]int) []byte {
 	return out
 }
 
-// spellsAccent reports whether r is the second letter of aa, ae, oe or ue within a word. rest begins with its character.
-func spellsAccent(previous, r rune, rest []byte) bool {
-	pair := r == 'e' && (previous == 'a' || previous == 'o' || previous == 'u') || r == 'a' && previous == 'a'
-	if !pair {
-		return false
+// appendOrdinary loosens a text byte by byte, up to the first character that isn't ASCII or that may spell an accent.
+func appendOrdinary(out, text []byte) []byte {
+	previous := lastByte(out)
+	out = slices.Grow(out, len(text))
+	room := out[len(out):][:len(text)]
+	for i, c := range text {
+		if c >= utf8.RuneSelf || maySpellAccent(previous, asciiForms[c]) {
+			return out[:len(out)+i]
+		}
+		previous = asciiForms[c]
+		room[i] = previous
 	}
-	_, size := utf8.DecodeRune(rest)
-	next, _ := utf8.DecodeRune(bytes.TrimLeftFunc(rest[size:], isAccent))
+	return out[:len(out)+len(text)]
+}
+
+// lastByte returns 0 for an empty text.
+func lastByte(text []byte) byte {
+	if len(text) == 0 {
+		return 0
+	}
+	return text[len(text)-1]
+}
+
+// The first and the second letter of aa, ae, oe and ue have a bit in common. Vowels are so frequent that comparing each
+// letter with them takes several times as long.
+var (
+	firstOfPair  = [256]uint8{'a': 1 | 2, 'o': 2, 'u': 2}
+	secondOfPair = [256]uint8{'a': 1, 'e': 2}
+)
+
+// maySpellAccent reports whether two bytes are aa, ae, oe or ue. Within a word, the second one then stands for an accent.
+func maySpellAccent(first, second byte) bool { return firstOfPair[first]&secondOfPair[second] != 0 }
+
+// letterFollows reports whether a text begins with a letter, apart from the accents of the previous one.
+func letterFollows(rest []byte) bool {
+	next, _ := utf8.DecodeRune(bytes.TrimLeftFunc(rest, isAccent))
 	return unicode.IsLetter(next)
 }
 
-// withoutAccent returns the letters for a character. Combining accents may follow them.
+// withoutAccent returns the letters for a character.
 func withoutAccent(r rune) string {
 	if letters, ok := baseLetters[r]; ok {
 		return letters
 	}
 	switch {
-	case unicode.Is(unicode.Cf, r):
+	case unicode.Is(unicode.Cf, r), isAccent(r):
 		return ""
 	case unicode.In(r, unicode.Latin, unicode.Greek, unicode.Cyrillic):
-		return norm.NFD.String(string(r))
+		return string(slices.DeleteFunc([]rune(norm.NFD.String(string(r))), isAccent))
 	}
 	return string(r)
 }

@@ -1,6 +1,7 @@
 package spelling
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -38,6 +39,31 @@ func TestNearMisses(t *testing.T) {
 			t.Errorf("%q in %q: got %q, want %q", c.person, c.text, got, c.want)
 		}
 	}
+}
+
+// FuzzPassages checks that a pattern finds in its passages all that it would find in the whole text.
+func FuzzPassages(f *testing.F) {
+	far := strings.Repeat("é-", 200)
+	for _, person := range []string{"Ann Lee", "Ann Maria van Lee", "ann@example.org", "+a@example.org", "anna", "Anna Anna"} {
+		for _, text := range []string{
+			"ann lee", "lee, ann lee, ann", "annanna anna", "ann 𐐨. lee", "maria_-_van_-_lee_-_ann", "lee" + far + "ann",
+			"ann+" + strings.Repeat("𐐨", maxTag) + "@example.org", "ann+ann@example.org",
+		} {
+			f.Add(person, text)
+			f.Add(person, far+text+far+text+" "+text+far)
+		}
+	}
+	f.Fuzz(func(t *testing.T, person, text string) {
+		p, err := NewPerson([]string{person})
+		if err != nil || len(p.Near().patterns[0].form.String()) == 0 {
+			return
+		}
+		pattern := p.Near().patterns[0]
+		loose := loosen([]byte(text), nil)
+		if got, want := pattern.matches(loose), pattern.form.FindAllIndex(loose, -1); !reflect.DeepEqual(got, want) {
+			t.Errorf("%q in %q: got %v, want %v", person, loose, got, want)
+		}
+	})
 }
 
 func TestPartsOfNames(t *testing.T) {

@@ -86,6 +86,9 @@ func NewPerson(values []string) (*Person, error) {
 
 // In returns the best match in a payload, or in a field of a header.
 func (p *Person) In(text []byte) Match {
+	if len(text) == 0 { // as are most fields of a header
+		return Absent
+	}
 	best := Absent
 	all := readings(text)
 	for _, reading := range all {
