@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"mime"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/text/jsonscan"
 	"github.com/exonode/exonode/internal/text/textfile"
 )
 
@@ -74,33 +74,37 @@ func hasMember(members []member, name string) bool {
 	return slices.ContainsFunc(members, func(m member) bool { return m.name == name })
 }
 
+// anyDepth makes a scanner accept as many levels as package json does. The catalog limits a payload's, and says so.
+const anyDepth = -10_000
+
 // objectMembers splits a JSON object. It refuses duplicate names, because readers differ in which one they
-// use.
+// use. The values share text's memory.
 func objectMembers(text []byte) ([]member, error) {
-	dec := json.NewDecoder(bytes.NewReader(text))
-	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
+	s := jsonscan.Scanner{Text: text}
+	s.Space()
+	if s.Peek() != '{' {
+		_, err := json.NewDecoder(bytes.NewReader(text)).Token()
 		return nil, malformed("not a JSON object: %s", csvjson.JSONProblem(err))
 	}
-	var out []member
-	for dec.More() {
-		t, err := dec.Token()
-		if err != nil {
-			return nil, malformed("%s", csvjson.JSONProblem(err))
-		}
-		name, _ := t.(string) // the decoder accepts no other token here
+	out := make([]member, 0, 8)
+	err := s.Object(anyDepth, func(key []byte, _ bool) error {
+		name := jsonscan.Unescape(key)
 		if hasMember(out, name) {
-			return nil, &api.Error{Code: api.BadField, Field: name, Message: fmt.Sprintf("duplicate member %q", name)}
+			return &api.Error{Code: api.BadField, Field: name, Message: fmt.Sprintf("duplicate member %q", name)}
 		}
-		m := member{name: name}
-		if err := dec.Decode(&m.value); err != nil {
-			return nil, malformed("%s", csvjson.JSONProblem(err))
-		}
-		out = append(out, m)
+		from := s.Pos
+		_, err := s.Value(anyDepth)
+		out = append(out, member{name, text[from:s.Pos:s.Pos]})
+		return err
+	})
+	if _, isSyntax := errors.AsType[*jsonscan.SyntaxError](err); isSyntax { // package json has better words for it
+		described := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))
+		return nil, malformed("%s", csvjson.JSONProblem(cmp.Or(described, err)))
 	}
-	if _, err := dec.Token(); err != nil {
-		return nil, malformed("%s", csvjson.JSONProblem(err))
+	if err != nil {
+		return nil, err
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
+	if s.End() != nil {
 		return nil, malformed("unexpected text after the object")
 	}
 	return out, nil
@@ -217,7 +221,7 @@ func plainPayload(ev *chain.Event, data, base64Data json.RawMessage) error {
 		}
 		ev.Payload = payload
 	case data != nil && jsonType(ev.ContentType):
-		ev.Payload = data
+		ev.Payload = bytes.Clone(data)
 	case data != nil:
 		var s string
 		m := member{"data", data}
@@ -312,9 +316,10 @@ func jsonType(contentType string) bool {
 // text reads a JSON string. It refuses an escape of half a surrogate pair, which encoding/json
 // would silently replace.
 func text(m member, into *string) error {
-	if m.value[0] != '"' || json.Unmarshal(m.value, into) != nil {
+	if m.value[0] != '"' {
 		return badMember(m, "want a string")
 	}
+	*into = jsonscan.Unescape(m.value[1 : len(m.value)-1])
 	if textfile.HalfSurrogate(m.value) {
 		return badMember(m, "the string has half a surrogate pair")
 	}
