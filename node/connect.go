@@ -112,6 +112,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 	clocks := clocks.New(clocks.Config{
 		Now: p.faults.Now, Voters: p.members.OtherVoters, Ask: p.net.askClock, Log: p.log, Trusting: p.cfg.Platform.Without.Clocks,
 	})
+	p.host.ClockAgrees = clocks.MayAgree
 	tokens := openTokens(p.net, store)
 	access := newAccess(store, tokens)
 	var actions *acts.Acts // they need the pipeline

@@ -196,9 +196,17 @@ func (l *leadership) lead(ctx context.Context, r *rafthost.Instance, term uint64
 	defer wait.Spawn(ctx, l.confirmErasures)()
 	defer wait.Spawn(ctx, func(ctx context.Context) { l.slowDisk.watch(ctx, r) })()
 	defer wait.Spawn(ctx, l.webhook.Lead)()
-	defer wait.Spawn(ctx, func(ctx context.Context) { l.forwarder.Lead(ctx, r.StillLeads) })()
+	defer wait.Spawn(ctx, func(ctx context.Context) {
+		l.forwarder.Lead(ctx, func() bool { return l.stillLeads(ctx, r, term) })
+	})()
 	l.planner.runPlans(ctx, r)
 	return context.Cause(ctx)
+}
+
+// stillLeads reports whether a commit has just proved that this node leads in a term. Concurrent callers share one.
+func (l *leadership) stillLeads(ctx context.Context, r *rafthost.Instance, term uint64) bool {
+	_, err := l.pipeline.ReadIndex(ctx)
+	return err == nil && r.Leads() && r.CurrentTerm() == term
 }
 
 // endTransfer restarts raft in place to abandon a leadership transfer that can't finish. A

@@ -82,6 +82,8 @@ type loneSession struct{ *raft.InmemTransport }
 
 func (loneSession) Watch(transport.Role) {}
 
+func (loneSession) Election() *transport.Election { return nil }
+
 // openFollower returns the storage and the raft of a node without a cluster. Raft doesn't run yet.
 func openFollower(t *testing.T) (*storage, *rafthost.Host) {
 	t.Helper()

@@ -54,6 +54,8 @@ type Without struct {
 	// PreVote disables pre-votes: a candidate starts an election without asking first whether
 	// it could win.
 	PreVote bool
+	// Failover leaves elections to raft's timers. So does PreVote.
+	Failover bool
 	// TransferMend disables the restart of a raft that refuses every command because a
 	// leadership transfer never ends.
 	TransferMend bool

@@ -9,9 +9,8 @@ import (
 
 // Timing contains raft's timeouts. The zero value is invalid: use LAN or Loopback.
 type Timing struct {
-	// Heartbeat is how long a follower waits for its leader before it starts an election.
-	// Election is how long a candidate waits for votes. Lease is how long a leader continues
-	// without hearing from a quorum.
+	// Lease is how long a leader continues without hearing from a quorum, and how long its followers wait for it.
+	// Heartbeat is how long raft's own timer waits, which is the fallback. Election is how long a candidate waits for votes.
 	Heartbeat, Election, Lease time.Duration
 	// Commit is the interval at which an idle leader announces what is committed.
 	Commit time.Duration
@@ -42,7 +41,7 @@ func newRaftHost(s *storage, gate rafthost.Gate, restored func()) *rafthost.Host
 			SnapshotLogs:  limits.SnapshotLogs,
 			Payload:       s.cfg.Limits.Payload,
 		},
-		Without:  rafthost.Without{PreVote: without.PreVote, SnapshotMend: without.SnapshotMend, InstallRestart: without.InstallRestart},
+		Without:  rafthost.Without{PreVote: without.PreVote, Failover: without.Failover, SnapshotMend: without.SnapshotMend, InstallRestart: without.InstallRestart},
 		Stores:   s.stores,
 		FSM:      s.fsm,
 		Gate:     gate,

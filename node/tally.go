@@ -36,7 +36,7 @@ func openTallies(p eventParts, counter *tallies.Counter) (*tallies.Recorder, *ta
 		if leader == "" {
 			return
 		}
-		ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Election) // by then, another node may lead
+		ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Election) // the caller asks again, perhaps another leader
 		defer cancel()
 		if _, err := want(ctx, leader, q); err != nil {
 			p.log.Debug("failed to request a tally", "member", leader, "error", err)

@@ -20,26 +20,26 @@ type follower struct {
 func (f *follower) State() raft.RaftState { return f.state }
 func (f *follower) CurrentTerm() uint64   { return f.term }
 
-// TestNewLeadersSkipFastPath checks that heartbeats only take the fast path if raft already follows
-// their leader. Other heartbeats change raft's term and state, which only its main goroutine may
-// do.
-func TestNewLeadersSkipFastPath(t *testing.T) {
+// TestOnlyRaftChangesItsState checks that every heartbeat reaches raft's main goroutine, and that the transport only
+// answers those of a leader that raft already follows.
+func TestOnlyRaftChangesItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b, client, server := rpcPair(t)
-		var itself, beside int
-		serve(t, server, func(raft.RPC) (any, error) { itself++; return new(raft.AppendEntriesResponse), nil })
-		server.SetHeartbeatHandler(func(rpc raft.RPC) { beside++; rpc.Respond(new(raft.AppendEntriesResponse), nil) })
+		seen := 0
+		serve(t, server, func(raft.RPC) (any, error) { seen++; return new(raft.AppendEntriesResponse), nil })
+		server.SetHeartbeatHandler(func(raft.RPC) { t.Error("raft got a heartbeat beside its main goroutine") })
 		beat := &raft.AppendEntriesRequest{RPCHeader: header(a), Term: 3, Leader: []byte(a.NodeID())}
-		for _, role := range []*follower{nil, {raft.Leader, 2}, {raft.Follower, 2}, {raft.Candidate, 3}, {raft.Follower, 3}} {
+		for i, role := range []*follower{nil, {raft.Leader, 2}, {raft.Follower, 2}, {raft.Candidate, 3}, {raft.Follower, 4}, {raft.Follower, 3}} {
 			if role != nil {
 				server.Watch(role)
 			}
-			if err := client.AppendEntries(b.ServerID(), b.raftAddr(), beat, new(raft.AppendEntriesResponse)); err != nil {
-				t.Errorf("%+v: %v", role, err)
+			var resp raft.AppendEntriesResponse
+			err := client.AppendEntries(b.ServerID(), b.raftAddr(), beat, &resp)
+			synctest.Wait()
+			follows := role != nil && *role == follower{raft.Follower, 3}
+			if err != nil || resp.Success != follows || seen != i+1 {
+				t.Errorf("%+v: %+v, %v; raft has seen %d", role, resp, err, seen)
 			}
-		}
-		if itself != 4 || beside != 1 {
-			t.Errorf("%d heartbeats came to raft, and %d overtook", itself, beside)
 		}
 	})
 }

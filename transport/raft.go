@@ -36,9 +36,13 @@ type RaftTransport struct {
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
 
-	consumer    chan raft.RPC
-	onHeartbeat atomic.Pointer[func(raft.RPC)]
-	role        atomic.Pointer[Role]
+	consumer chan raft.RPC
+	// door contains a token while someone sends to consumer.
+	door chan struct{}
+	// beats has a heartbeat that is answered, but that raft hasn't seen.
+	beats    chan *raft.AppendEntriesRequest
+	role     atomic.Pointer[Role]
+	election Election
 
 	mu   sync.Mutex // guards idle
 	idle map[raft.ServerID][]*raftConn
@@ -62,8 +66,13 @@ func (t *Transport) AttachRaft() (*RaftTransport, error) {
 	if t.raft != nil {
 		return nil, errors.New("transport: a raft session is already attached")
 	}
-	r := &RaftTransport{t: t, consumer: make(chan raft.RPC), idle: make(map[raft.ServerID][]*raftConn)}
+	r := &RaftTransport{
+		t: t, consumer: make(chan raft.RPC), door: make(chan struct{}, 1), beats: make(chan *raft.AppendEntriesRequest, 1),
+		idle: make(map[raft.ServerID][]*raftConn),
+	}
+	r.election.r = r
 	r.ctx, r.cancel = context.WithCancel(t.ctx)
+	t.wg.Go(r.passHeartbeats)
 	t.raft = r
 	return r, nil
 }
@@ -98,20 +107,13 @@ func (r *RaftTransport) EncodePeer(_ raft.ServerID, addr raft.ServerAddress) []b
 // DecodePeer implements raft.Transport.
 func (r *RaftTransport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
 
-// SetHeartbeatHandler implements raft.Transport.
-func (r *RaftTransport) SetHeartbeatHandler(f func(raft.RPC)) { r.onHeartbeat.Store(&f) }
+// header returns the header of this node's RPCs.
+func (r *RaftTransport) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.t.ServerID()), Addr: []byte(r.t.NodeID())}
+}
 
 // Watch sets the raft instance of the session. Until then, no heartbeat overtakes appends.
 func (r *RaftTransport) Watch(role Role) { r.role.Store(&role) }
-
-// follows reports whether raft already follows the leader of a term. Raft 1.7.3 handles heartbeats
-// outside its main goroutine. A heartbeat of a newer term changes the term there (raft.go:1463),
-// while a leader that was paused may still be writing entries. These would get the new leader's
-// term, and so pass for its own (raft.go:1248).
-func (r *RaftTransport) follows(term uint64) bool {
-	role := r.role.Load()
-	return role != nil && (*role).State() == raft.Follower && (*role).CurrentTerm() == term
-}
 
 // checkTerm rejects an append that a leader assembled while it was being deposed. Its log may have
 // been truncated in between, so that the entry before the first one belongs to another log
@@ -163,16 +165,9 @@ func (r *RaftTransport) appendEntries(id raft.ServerID, target raft.ServerAddres
 	}
 }
 
-// isHeartbeat distinguishes raft's heartbeats from appends, as raft's own transport does
-// (net_transport.go, handleCommand).
-func isHeartbeat(req *raft.AppendEntriesRequest) bool {
-	return req.Term != 0 && req.PrevLogEntry == 0 && req.PrevLogTerm == 0 &&
-		len(req.Entries) == 0 && req.LeaderCommitIndex == 0
-}
-
 // RequestVote implements raft.Transport.
 func (r *RaftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return r.roundTripWithRetry(id, target, kindVote, req, resp, r.t.cfg.Limits.Beat)
+	return r.roundTripWithRetry(id, target, kindVote, r.election.plainVote(req), resp, r.t.cfg.Limits.Beat)
 }
 
 // RequestPreVote implements raft.WithPreVote.

@@ -222,7 +222,7 @@ func TestClaimsAreChecked(t *testing.T) {
 					return new(raft.AppendEntriesResponse), nil
 				}
 				serve(t, server, count)
-				server.SetHeartbeatHandler(func(rpc raft.RPC) { rpc.Respond(count(rpc)) })
+				server.Watch(&follower{raft.Follower, 3})
 				for _, req := range []*raft.AppendEntriesRequest{appendRequest(a), {RPCHeader: header(a), Term: 3}} {
 					forge(req)
 					err := client.AppendEntries(b.ServerID(), b.raftAddr(), req, new(raft.AppendEntriesResponse))
@@ -303,11 +303,6 @@ func TestHeartbeatsOvertake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b, client, server := rpcPair(t)
 		server.Watch(&follower{raft.Follower, 3})
-		beats := 0
-		server.SetHeartbeatHandler(func(rpc raft.RPC) {
-			beats++
-			rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
-		})
 		stuck := make(chan error, 1)
 		go func() {
 			stuck <- client.AppendEntries(b.ServerID(), b.raftAddr(), appendRequest(a, &raft.Log{Index: 5}), new(raft.AppendEntriesResponse))
@@ -321,8 +316,8 @@ func TestHeartbeatsOvertake(t *testing.T) {
 				t.Errorf("%+v, %v", resp, err)
 			}
 		}
-		if beats != 3 || time.Since(start) != 0 {
-			t.Errorf("%d heartbeats in %v", beats, time.Since(start))
+		if time.Since(start) != 0 {
+			t.Errorf("the heartbeats took %v", time.Since(start))
 		}
 		if err := <-stuck; !errors.Is(err, transport.ErrInterrupted) { // at its deadline
 			t.Errorf("append to a stuck raft: %v", err)

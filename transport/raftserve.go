@@ -44,6 +44,7 @@ func (t *Transport) serveRaft(c *conn) error {
 	running.Go(func() { c.fail(s.writeAnswers()) })
 	running.Go(s.releaseCommits)
 	c.fail(s.read())
+	r.election.ended(c)
 	close(s.answers)
 	running.Wait()
 	return c.err
@@ -72,12 +73,22 @@ func (s *raftServer) handle(k kind, req raft.WithRPCHeader) error {
 		s.t.reportRefusal(s.c.peer, err)
 		return err
 	}
+	s.r.election.note(s.c, req)
 	resp := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: req, RespChan: resp}
 	a := answer{kind: k, resp: resp, timeout: s.t.cfg.Limits.RPC}
 	switch req := req.(type) {
 	case *raft.InstallSnapshotRequest:
 		return s.install(req, rpc, a, resp)
+	case *raft.RequestPreVoteRequest:
+		if s.r.election.backs(req) {
+			resp <- raft.RPCResponse{Response: &raft.RequestPreVoteResponse{RPCHeader: s.r.header(), Term: req.Term, Granted: true}}
+			return s.queueAnswer(a)
+		}
+	case *raft.RequestVoteRequest:
+		if s.r.election.lost() {
+			req.LeadershipTransfer = true // this only skips raft's refusal while it names a leader
+		}
 	case *raft.TimeoutNowRequest:
 		if err := s.checkTimeoutNow(); err != nil {
 			s.t.reportRefusal(s.c.peer, err)
@@ -85,8 +96,8 @@ func (s *raftServer) handle(k kind, req raft.WithRPCHeader) error {
 			return s.queueAnswer(a)
 		}
 	case *raft.AppendEntriesRequest:
-		if onHeartbeat := s.r.onHeartbeat.Load(); onHeartbeat != nil && isHeartbeat(req) && s.r.follows(req.Term) {
-			(*onHeartbeat)(rpc)
+		if beat := s.r.answerHeartbeat(req); beat != nil {
+			resp <- raft.RPCResponse{Response: beat}
 			return s.queueAnswer(a)
 		}
 		limitCommitIndex(req)
@@ -157,15 +168,32 @@ func (s *raftServer) dispatch(rpc raft.RPC) error {
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
-	select {
-	case s.r.consumer <- rpc:
-		return nil
-	case <-timer.C:
-		return errors.New("transport: raft does not accept RPCs")
-	case <-s.c.done:
-		return s.c.err
-	case <-s.r.ctx.Done():
-		return ErrClosed
+	return s.r.deliver(rpc, timer.C, s.c.done)
+}
+
+// deliver hands raft an RPC, unless the time is up, or its connection or the session ends.
+func (r *RaftTransport) deliver(rpc raft.RPC, timeout <-chan time.Time, closed <-chan struct{}) error {
+	door := r.door
+	var consumer chan raft.RPC
+	defer func() {
+		if door == nil {
+			<-r.door
+		}
+	}()
+	for {
+		select {
+		case door <- struct{}{}:
+			door = nil
+			consumer = r.consumer
+		case consumer <- rpc:
+			return nil
+		case <-timeout:
+			return errors.New("transport: raft does not accept RPCs")
+		case <-closed:
+			return ErrClosed
+		case <-r.ctx.Done():
+			return ErrClosed
+		}
 	}
 }
 

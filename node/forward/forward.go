@@ -282,7 +282,7 @@ func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, at Pos
 		return ctx.Err()
 	}
 	defer s.release()
-	if f.paused.Load() || !leads() { // a pause holds the turns of only those streams that it has seen
+	if f.paused.Load() || len(read.batch) > 0 && !leads() { // a pause holds the turns of only those streams that it has seen
 		return errDeposed
 	}
 	end := read.end

@@ -133,9 +133,7 @@ func (v *Vote) SetUint64(key []byte, val uint64) error {
 	case keyCurrentTerm:
 		next := v.current()
 		if val < next.term {
-			// Raft handles heartbeats outside its main goroutine. If a vote for a newer term has
-			// overtaken a heartbeat, the heartbeat would undo that term. This error makes raft panic, and
-			// the node restarts.
+			// A node that forgets a term may vote twice. This error makes raft panic, and the node restarts.
 			return fmt.Errorf("raftstore: term %d after term %d", val, next.term)
 		}
 		next.term = val

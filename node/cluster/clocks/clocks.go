@@ -167,6 +167,12 @@ func (c *Clocks) Ahead() (ahead time.Duration, ok bool) {
 	return c.ahead, c.known
 }
 
+// MayAgree returns false if the last comparison has found this node's clock too far off to lead.
+func (c *Clocks) MayAgree() bool {
+	ahead, _ := c.Ahead()
+	return ahead.Abs() <= Limit
+}
+
 // Time returns the time to stamp entries with: this node's clock, unless it was recently set
 // forward.
 func (c *Clocks) Time() time.Time {

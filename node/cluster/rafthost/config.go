@@ -43,7 +43,7 @@ type Limits struct {
 }
 
 // Without turns safeguards off, for tests. node.Without explains them.
-type Without struct{ PreVote, SnapshotMend, InstallRestart bool }
+type Without struct{ PreVote, Failover, SnapshotMend, InstallRestart bool }
 
 // Gate holds commands back while the node decides whether a copy has its seat. It must be safe for concurrent use.
 type Gate interface {

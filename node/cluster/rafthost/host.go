@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/cluster/handover"
+	"github.com/exonode/exonode/node/cluster/rafthost/failover"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -26,6 +28,8 @@ const (
 	// of the log stays as triggers the next snapshot.
 	minTrailing = 128
 	maxTrailing = 10240
+	// longBacklog is the number of batches waiting for the state machine from which a new leader's barrier would be slow.
+	longBacklog = 32
 )
 
 // Host owns the node's raft instance. Raft can be restarted in place, so callers must get the current instance each time.
@@ -43,6 +47,8 @@ type Host struct {
 	Metrics *Metrics
 	// Pause holds back work that the next leader would repeat, during a transfer of leadership.
 	Pause func() (resume func())
+	// ClockAgrees returns false if this node is known to have a clock with which it may not lead.
+	ClockAgrees func() bool
 	// CheckSnapshot returns an error, and stops the node, if a leader's snapshot belongs to another history.
 	CheckSnapshot func(ctx context.Context, leader string, m *fsm.Manifest) error
 	// ApplyCommitted applies what the node can prove to be committed. Only its first call does anything.
@@ -134,6 +140,10 @@ func (h *Host) startLocked() error {
 	}
 	session.Watch(r)
 	i := &Instance{Raft: r, session: session, ended: make(chan struct{}), pause: h.Pause}
+	if election := session.Election(); election != nil && !h.without.PreVote && !h.without.Failover {
+		fit := func() bool { return h.fit(r) }
+		i.watch = failover.Start(failover.Config{ID: h.ID, Raft: r, Election: election, Lease: h.timing.Lease, Fit: fit, Log: h.logger})
+	}
 	r.RegisterObserver(raft.NewObserver(h.Observed, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.LeaderObservation, raft.RaftState, raft.FailedHeartbeatObservation, raft.ResumedHeartbeatObservation:
@@ -143,6 +153,12 @@ func (h *Host) startLocked() error {
 	}))
 	h.current.Store(i)
 	return i.electIfAlone()
+}
+
+// fit reports whether this node could take writes at once, if it were elected.
+func (h *Host) fit(r *raft.Raft) bool {
+	pending, _ := strconv.Atoi(r.Stats()["fsm_pending"]) // raft has formatted it
+	return pending < longBacklog && (h.ClockAgrees == nil || h.ClockAgrees())
 }
 
 // replicates reports whether this node leads other servers. A single node has no replication to

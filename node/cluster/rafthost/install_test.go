@@ -48,6 +48,7 @@ func (s *fakeSession) LocalAddr() raft.ServerAddress                           {
 func (s *fakeSession) EncodePeer(_ raft.ServerID, a raft.ServerAddress) []byte { return []byte(a) }
 func (s *fakeSession) DecodePeer(b []byte) raft.ServerAddress                  { return raft.ServerAddress(b) }
 func (s *fakeSession) SetHeartbeatHandler(func(raft.RPC))                      {}
+func (s *fakeSession) Election() *transport.Election                           { return nil }
 func (s *fakeSession) Watch(transport.Role)                                    {}
 func (s *fakeSession) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, errNowhere

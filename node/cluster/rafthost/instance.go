@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/node/cluster/rafthost/failover"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -19,6 +19,8 @@ type Session interface {
 	raft.WithPreVote
 	raft.WithClose
 	Watch(transport.Role)
+	// Election returns nil if only raft's timers can start an election, as in some tests.
+	Election() *transport.Election
 }
 
 // Instance is one run of raft, with its session of the transport. It overrides the calls whose
@@ -33,8 +35,8 @@ type Instance struct {
 	once  sync.Once
 	// pause holds back work that the next leader would repeat. It may be nil.
 	pause func() (resume func())
-	// verified is when StillLeads last asked a quorum with success.
-	verified atomic.Pointer[time.Time]
+	// watch is nil if only raft's timers start elections.
+	watch *failover.Watch
 }
 
 // shutdown stops raft and waits for it. It may be called twice.
@@ -43,6 +45,9 @@ func (i *Instance) shutdown() (err error) {
 		stopped := i.Raft.Shutdown()
 		// Raft waits for its running RPCs, which would take seconds if a peer is silent.
 		err = i.session.Close()
+		if i.watch != nil {
+			i.watch.Stop()
+		}
 		err = errors.Join(stopped.Error(), err)
 		close(i.ended)
 	})
@@ -122,20 +127,15 @@ type outcome func() error
 
 func (o outcome) Error() error { return o() }
 
-// verifiedFor is how long StillLeads relies on a quorum's answer. An election takes several times as long.
-const verifiedFor = 100 * time.Millisecond
-
-// StillLeads reports whether a quorum has just confirmed that this node leads.
-func (i *Instance) StillLeads() bool {
-	if at := i.verified.Load(); at != nil && time.Since(*at) < verifiedFor {
-		return i.Leads()
+// LastContact returns when a leader was last heard. Raft itself doesn't notice that while it waits for its disk.
+func (i *Instance) LastContact() time.Time {
+	contact := i.Raft.LastContact()
+	if e := i.session.Election(); e != nil {
+		if heard, _ := e.Heard(); heard.After(contact) {
+			return heard
+		}
 	}
-	now := time.Now()
-	if (future{i.VerifyLeader(), i.ended}).Error() != nil {
-		return false
-	}
-	i.verified.Store(&now)
-	return true
+	return contact
 }
 
 // electIfAlone starts the election at once if this node is the cluster's only member, since no

@@ -28,6 +28,8 @@ type memorySession struct {
 
 func (memorySession) Watch(transport.Role) {}
 
+func (memorySession) Election() *transport.Election { return nil }
+
 func (s memorySession) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	if !s.pipelines {
 		return nil, raft.ErrPipelineReplicationNotSupported

@@ -39,14 +39,14 @@ func (h *Host) CommitIndex() uint64 {
 	return h.log.Synced(r.CommitIndex())
 }
 
-// HearsLeader reports whether this node leads, or has heard from its leader within the heartbeat timeout. Raft keeps naming
-// a silent leader for up to three times as long. In that time, a copy may have been elected behind a partition.
+// HearsLeader reports whether this node leads, or still counts on its leader. Raft keeps naming a lost one for seconds. In
+// that time, a copy may have been elected behind a partition.
 func (h *Host) HearsLeader() bool {
 	r := h.Current()
-	if r.LeaderID() == "" {
+	if r.LeaderID() == "" || r.watch != nil && r.watch.Lost() {
 		return false
 	}
-	return r.State() == raft.Leader || time.Since(r.LastContact()) < h.timing.Heartbeat
+	return r.State() == raft.Leader || time.Since(r.LastContact()) < h.timing.Lease
 }
 
 // LogEnd returns the position of the last entry in raft's log, or nil if that is unknown.
