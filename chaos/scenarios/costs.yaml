@@ -28,7 +28,7 @@ steps:
 limits:
   overall: {rate: 50, silence: 12s}
   # No silence may be longer than its fault: where nothing is written until that is mended,
-  # the run fails. An election takes one to two seconds, and on a busy machine up to seven;
+  # the run fails. A lost leader costs under a second, and three leave room for a busy machine;
   # a disk that hangs takes as long as --write-timeout besides.
   fault: {rate: 20, silence: 5s}
   by_kind:
@@ -38,12 +38,12 @@ limits:
     reorder: {rate: 50, silence: 3s}
     throttle: {rate: 20, silence: 3s}
     clock: {rate: 50, silence: 3s}
-    partition: {rate: 20, silence: 7s}
-    isolate: {rate: 20, silence: 7s}
-    oneway: {rate: 20, silence: 7s}
-    kill: {rate: 20, silence: 7s}
-    pause: {rate: 20, silence: 7s}
-    crash: {rate: 20, silence: 7s}
+    partition: {rate: 20, silence: 3s}
+    isolate: {rate: 20, silence: 3s}
+    oneway: {rate: 20, silence: 3s}
+    kill: {rate: 20, silence: 3s}
+    pause: {rate: 20, silence: 3s}
+    crash: {rate: 20, silence: 3s}
     transfer: {rate: 20, silence: 3s}
     disk: {rate: 10, silence: 8s}
   least: {append: 2000, head: 200, lookup: 100, get: 20, member: 1}

@@ -10,7 +10,7 @@ import (
 
 // This file has the faults of a firewall that drops established connections, while new ones work.
 
-// lostLeader is the pause that the lab's scenario "costs" allows for the loss of a leader.
+// lostLeader is the pause that is allowed if dropped connections cost the leader its place.
 const lostLeader = 7 * time.Second
 
 // dropInEveryOrder drops three groups of connections in each of their orders, with a gap between the groups. The groups
