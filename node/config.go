@@ -62,8 +62,10 @@ type Config struct {
 	Checkpoints Checkpoints
 	Receivers
 	// Files has every file that the node follows, such as ForwardFile. The node records their changes. It may be nil.
-	Files  *reread.Set
-	Logger *slog.Logger
+	Files *reread.Set
+	// NextStart, if not nil, reads all settings and files as another start would. Calls don't overlap.
+	NextStart func() NextStart
+	Logger    *slog.Logger
 	// Fatal must end the process at once. It is called if a store has failed. The disk's
 	// contents are unknown then, so an orderly shutdown would be wrong. If the error wraps
 	// datadir.ErrRestart, the node should be started again. Required.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"iter"
@@ -158,8 +159,8 @@ func (s *storage) recentConfigs(ctx context.Context) iter.Seq[[]byte] {
 	}
 }
 
-// unusableFiles returns the flags whose files have a change that the node can't use. The reasons stay in the log, since
-// they can quote the files.
+// unusableFiles returns the flags whose files have a change that the node can't use, now or at its next start. The reasons
+// stay in the log, since they can quote the files.
 func (p *process) unusableFiles() (flags []string) {
 	refused := make(map[string]bool)
 	if file := p.cfg.ForwardFile; file != nil {
@@ -174,5 +175,11 @@ func (p *process) unusableFiles() (flags []string) {
 			flags = append(flags, l.flag)
 		}
 	}
-	return append(flags, p.cfg.Files.UnusableFlags()...)
+	flags = append(flags, p.cfg.Files.UnusableFlags()...)
+	for _, flag := range *cmp.Or(p.unfit.Load(), new([]string)) {
+		if !slices.Contains(flags, flag) {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
 }

@@ -65,11 +65,15 @@ func (c Config) CheckData() (state DataState, err error) {
 	if state.Identity, err = transport.LoadIdentity(d.Path(datadir.IdentityDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return state, datadir.AccessError(d.DataDir, err)
 	}
+	return state, c.checkBackend(d)
+}
+
+func (c Config) checkBackend(d *datadir.Dir) error {
 	backend, err := d.RaftBackend()
 	if want := c.Storage.LogBackend; want != "" && backend != "" && want != backend {
-		return state, fmt.Errorf("%w: %s was created with --raft-log %s: omit the flag", ErrConfig, d.DataDir, backend)
+		return fmt.Errorf("%w: %s was created with --raft-log %s: omit the flag", ErrConfig, d.DataDir, backend)
 	}
-	return state, err
+	return err
 }
 
 // methodAbout returns an About. It uses connections of the join class.

@@ -329,6 +329,9 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	}
 	run("repairs", n.store.recordRepairs)
 	run("emptied files", n.store.findEmptiedFiles)
+	if n.cfg.NextStart != nil {
+		run("next start", n.net.runNextStart)
+	}
 	n.tokens.use.Begin(time.Since(n.started))
 	n.enter(Ready)
 	head := n.store.head()

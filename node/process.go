@@ -26,16 +26,18 @@ const (
 // forLeader is the last thing that a starting node waits for.
 const forLeader = "for a leader, and to apply the committed entries"
 
-// process is what all parts of a node share: its name, configuration and phase. Only phase, waiting
-// and founding change after INIT.
+// process is what all parts of a node share: its name, configuration and phase. Only phase, waiting,
+// founding and unfit change after INIT.
 type process struct {
-	cfg      Config
-	log      *slog.Logger
-	id       string // the node ID
-	started  time.Time
-	faults   *faults.Set // nil unless the node was started for chaos tests
-	journal  *journal.Journal
-	emptied  *emptiedFiles
+	cfg     Config
+	log     *slog.Logger
+	id      string // the node ID
+	started time.Time
+	faults  *faults.Set // nil unless the node was started for chaos tests
+	journal *journal.Journal
+	emptied *emptiedFiles
+	// unfit has the flags that would fail the next start, from runNextStart. It may be nil.
+	unfit    atomic.Pointer[[]string]
 	board    *damage.Board
 	phase    atomic.Value // Phase
 	waiting  atomic.Value // string: what the node waits for before READY

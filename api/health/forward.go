@@ -109,26 +109,6 @@ func framings(c *cluster) (out []Problem) {
 	return out
 }
 
-// unusableFiles reports nodes that keep the old content of a file, or that have lost their hooks or destinations to an empty one.
-func unusableFiles(c *cluster) (out []Problem) {
-	for _, n := range c.nodes {
-		for _, flag := range n.own.GetUnusableFiles() {
-			if flag == "--forward" && len(n.own.GetDestinations()) == 0 {
-				out = append(out, Problem{
-					CodeFileUnusable, Warning, n.title(), fmt.Sprintf("%s has no destinations, since its --forward file is empty or invalid", n.title()),
-					"Correct the file. Each destination then continues where it stopped. If you want no destinations, write {} in the file.",
-				})
-				continue
-			}
-			out = append(out, Problem{
-				CodeFileUnusable, Notice, n.title(), fmt.Sprintf("%s can't use the change in its %s file", n.title(), flag),
-				"Its log has the reason, after \"failed to use a replaced file\" or \"has become empty\". Correct the file soon: a node keeps the old settings only until its next start.",
-			})
-		}
-	}
-	return out
-}
-
 // destinations reports members that would forward differently from the leader.
 func destinations(c *cluster) (out []Problem) {
 	if c.leader == nil || c.leader.own == nil {

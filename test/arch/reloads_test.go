@@ -13,8 +13,9 @@ import (
 func TestNodeFollowsFilesThroughItsSet(t *testing.T) {
 	const nodes = "cmd/exonode/internal/cli/nodes"
 	allowed := map[string]string{
-		nodes + "/serve.go new(reread.Set)":                          "for the files that a rehearsal ignores",
+		nodes + "/serveconfig.go new(reread.Set)":                    "for the files that a rehearsal ignores",
 		"cmd/exonode/internal/cli/hookfile/follow.go smallfile.Text": "called by package reread",
+		nodes + "/nextstart.go smallfile.Text":                       "only judges files, whose replacements are recorded",
 		"node/forward/file.go smallfile.Text":                        "likewise",
 		"internal/network/certfile/certfile.go reread.Load(nil":      "only judges a certificate, whose replacement is recorded",
 		"internal/network/idtoken/kubernetes.go smallfile.Text":      "recorded by watchKubernetesAccount",

@@ -78,6 +78,9 @@ func Load[T any](set *Set, source Source[T]) (*File[T], error) {
 	if source.Read == nil {
 		source.Read = func(path string) ([]byte, error) { return smallfile.Text(path, smallfile.Secret) }
 	}
+	if err := set.RefusePipes(source.Paths...); err != nil {
+		return nil, err
+	}
 	f := &File[T]{set: set, source: source, fixed: slices.ContainsFunc(source.Paths, special), checked: time.Now()}
 	contents, sum, err := f.read()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,7 +24,13 @@ type Set struct {
 	// Now is the clock by which certificates are valid. nil means time.Now. Set it before the first file is loaded.
 	Now func() time.Time
 
+	// Again is for a set that reads the files of a running program a second time. It refuses pipes and devices, which
+	// could block for ever. Set it before the first file is loaded.
+	Again bool
+
 	parent *Set // of a branch
+	// refusedPipes counts those refusals.
+	refusedPipes atomic.Int64
 
 	recording sync.Mutex // guards record and listed, and is held while record runs
 	record    func(Change) error

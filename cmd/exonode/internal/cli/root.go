@@ -81,17 +81,8 @@ To try it, run "exonode dev".`,
 			if err := settle(cmd, a.ConfigFile); err != nil {
 				return err
 			}
-			if err := checkSecrets(cmd, args); err != nil {
+			if err := a.checkValues(cmd, args); err != nil {
 				return err
-			}
-			if err := refuseEmpty(cmd, args); err != nil {
-				return err
-			}
-			if _, csv := cmd.Annotations[PrintsCSV]; a.Output != "text" && a.Output != "json" && (a.Output != "csv" || !csv) {
-				return Usagef("--output is %q: choose text or json; list and tail also have csv", a.Output)
-			}
-			if a.Timeout <= 0 {
-				return Usagef("--timeout is %v: want more than 0", a.Timeout)
 			}
 			a.Locations = checkLocations(cmd, args)
 			if a.Locations.Refusal != nil && cmd.CommandPath() != "exonode check" { // which reports it as a finding
@@ -150,6 +141,23 @@ To try it, run "exonode dev".`,
 	widenFlags(root)
 	addHelp(root)
 	return root
+}
+
+// checkValues applies the rules that the flags and arguments of all commands must meet.
+func (a *App) checkValues(cmd *cobra.Command, args []string) error {
+	if err := checkSecrets(cmd, args); err != nil {
+		return err
+	}
+	if err := refuseEmpty(cmd, args); err != nil {
+		return err
+	}
+	if _, csv := cmd.Annotations[PrintsCSV]; a.Output != "text" && a.Output != "json" && (a.Output != "csv" || !csv) {
+		return Usagef("--output is %q: choose text or json; list and tail also have csv", a.Output)
+	}
+	if a.Timeout <= 0 {
+		return Usagef("--timeout is %v: want more than 0", a.Timeout)
+	}
+	return nil
 }
 
 // Parent returns a command that only has subcommands.

@@ -31,7 +31,10 @@ func EnvName(flag string) string {
 
 // settle sets each flag that the command line leaves out from the environment or the config file. The
 // flag's own parser reads both, so a value means the same everywhere.
-func settle(cmd *cobra.Command, path string) error {
+func settle(cmd *cobra.Command, path string) error { return settleAmong(cmd.Root(), cmd, path) }
+
+// settleAmong is settle for a command that may be outside root, which has the names of all settings.
+func settleAmong(root, cmd *cobra.Command, path string) error {
 	if path == "" {
 		path = os.Getenv(EnvName("config"))
 	}
@@ -42,7 +45,7 @@ func settle(cmd *cobra.Command, path string) error {
 	if file == nil {
 		file = new(configFile)
 	}
-	if err := file.checkNames(cmd.Root()); err != nil {
+	if err := file.checkNames(root); err != nil {
 		return err
 	}
 	file.noteWorkspace(cmd.Flags())

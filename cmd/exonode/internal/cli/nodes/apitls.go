@@ -121,7 +121,7 @@ func followAuthority(set *reread.Set, path string, first *node.ClusterFile) (fun
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	set.NameFlag("--cluster", path)
+	set.NameFlag(clusterFlag, path)
 	return file.Value, nil
 }
 

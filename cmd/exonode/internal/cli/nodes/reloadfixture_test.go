@@ -12,12 +12,14 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -53,6 +55,8 @@ type site struct {
 	ctx   context.Context
 	url   string // of a server that accepts everything
 	files []reloaded
+	// triesNextStart sets Config.NextStart, whose findings come a little later than those of a reload.
+	triesNextStart bool
 }
 
 func must(t *testing.T, err error) {
@@ -156,11 +160,11 @@ func (s *site) write(name, text string) {
 	must(s.t, os.Rename("next", name))
 }
 
-// configure reads the files as serve does.
-func (s *site) configure(log *slog.Logger, more ...string) (*cli.App, node.Config, error) {
-	args := strings.Fields(`--data-dir data --bootstrap-expect 1 --timing loopback --no-checkpoints
+// commandLine returns the arguments of serve, and its variables.
+func (s *site) commandLine() (args []string, env map[string]string) {
+	args = strings.Fields(`--data-dir data --bootstrap-expect 1 --timing loopback --no-checkpoints
 		--api-listen 127.0.0.1:0 --peer-listen 127.0.0.1:0 --gossip-listen 127.0.0.1:0 --kubernetes-account account --webhook-url ` + s.url + "/" + secretMark)
-	env := make(map[string]string)
+	env = make(map[string]string)
 	for _, f := range s.files {
 		for by := range strings.FieldsSeq(f.by) {
 			env[by] = f.name
@@ -169,12 +173,26 @@ func (s *site) configure(log *slog.Logger, more ...string) (*cli.App, node.Confi
 			}
 		}
 	}
+	return args, env
+}
+
+// configure reads the settings and files as serve does.
+func (s *site) configure(log *slog.Logger, more ...string) (_ *cli.App, cfg node.Config, err error) {
+	args, env := s.commandLine()
+	a := &cli.App{Printer: cli.Printer{Stdout: io.Discard, Stderr: io.Discard}}
 	var f serveFlags
-	cmd := new(cobra.Command)
+	err = errors.New("the settings are invalid")
+	cmd := &cobra.Command{Use: "serve", Run: func(cmd *cobra.Command, _ []string) {
+		_, badLog := NewLogger(io.Discard, f.logLevel, f.logFormat)
+		cfg, err = f.config(a, log)
+		err = errors.Join(err, badLog, f.check())
+		if s.triesNextStart {
+			cfg.NextStart = newNextStart(a, cmd, &f, cfg).try
+		}
+	}}
 	f.register(cmd)
-	must(s.t, cmd.ParseFlags(append(args, more...)))
-	a := new(cli.App)
-	cfg, err := f.config(a, log)
+	a.Groups = []cli.Group{{Commands: func(*cli.App) []*cobra.Command { return []*cobra.Command{cmd} }}}
+	a.Run(s.ctx, slices.Concat([]string{"serve"}, args, more))
 	collectorClient(&a.Files, func(name string) string { return env[name] })
 	return a, cfg, err
 }
@@ -191,7 +209,10 @@ type served struct {
 	read uint64
 }
 
-func (s *site) start(more ...string) *served {
+func (s *site) start(more ...string) *served { return s.startWith(func(*node.Config) {}, more...) }
+
+// startWith lets a function change the configuration.
+func (s *site) startWith(adapt func(*node.Config), more ...string) *served {
 	n := &served{site: s, warnings: make(chan string, 1000)}
 	notice := func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.MessageKey {
@@ -202,6 +223,7 @@ func (s *site) start(more ...string) *served {
 	log := slog.New(slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn, ReplaceAttr: notice}))
 	app, cfg, err := s.configure(log, more...)
 	must(s.t, err)
+	adapt(&cfg)
 	n.app = app
 	n.node, err = node.New(cfg)
 	must(s.t, err)

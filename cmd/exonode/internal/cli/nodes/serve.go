@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -18,7 +17,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
 	"github.com/exonode/exonode/internal/files/reread"
@@ -28,8 +26,6 @@ import (
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/datadir"
-	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/node/raftstore"
 )
 
 // serveFlags are the flags of serve, before validation.
@@ -141,6 +137,7 @@ file is a week old, the node forms a cluster only after "exonode cluster form".`
 			cfg.Sources = cli.SettingSources(cmd, a.ConfigFile)
 			cfg.Settings = cli.ShownSettings(cmd)
 			cfg.LogTail = tail
+			cfg.NextStart = newNextStart(a, cmd, &f, cfg).try
 			if err := f.joinLab(&cfg); err != nil {
 				return err
 			}
@@ -356,82 +353,6 @@ func boot(ctx context.Context, a *cli.App, cfg node.Config) (*node.Node, error) 
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-}
-
-// config turns the flags into a node's configuration.
-func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error) {
-	cfg := node.Config{
-		DataDir: f.data, Name: f.name, Version: a.Version, Build: a.Build,
-		Listen:    node.Listen{Peer: f.peer, Gossip: f.gossip, Advertise: f.advertise},
-		Discovery: node.Discovery{Seeds: f.seeds, MDNS: f.mdns, Expect: f.expect},
-		API:       node.API{Listen: f.api, Insecure: f.insecure, Open: f.open, Anonymous: f.withoutToken, PublicLog: f.publicLog, KubernetesAccount: f.kubernetesAccount},
-		Storage: node.Storage{
-			LogBackend: raftstore.Backend(f.logBackend), WriteTimeout: f.writeTimeout,
-			SnapshotBytes: f.snapshotBytes, SnapshotLogs: f.snapshotEntries,
-			Repair: node.Repair{Off: f.noRepair, ScrubInterval: f.scrubInterval},
-		},
-		Checkpoints:  node.Checkpoints{Off: f.noCheckpoints, Interval: f.checkpoints, MLDSA: f.mldsa, WitnessName: f.witnessName},
-		EagerTallies: f.eagerTallies,
-		Limits:       pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
-		HoldRules:    f.holdRules,
-		Standby:      f.standby,
-		Rehearsal:    f.rehearsal,
-		Logger:       logger,
-		Fatal:        fatal(&a.Printer, logger, os.Exit),
-	}
-	cfg.Discovery.Confirm = true
-	cfg.Discovery.ClusterPath = absolute(f.cluster)
-	cfg.API.PrivateMetrics = f.privateMetrics
-	cfg.API.WorkspaceRate = f.workspaceRate
-	cfg.MemoryLimit = hostinfo.MemoryLimit()
-	cfg.LargeCommands = hostinfo.AmpleMemory(cfg.MemoryLimit)
-	if !f.exitWithStdin { // the nodes of local clusters and the lab are meant to be temporary
-		cfg.Ephemeral = ephemeral(f.data)
-	}
-	cfg.Files = &a.Files
-	f.nameFiles(cfg.Files)
-	outside := cfg.Files
-	if f.rehearsal { // it ignores these files, so its chain must not list them
-		outside = new(reread.Set)
-	}
-	if err := f.witnessing(a, outside, &cfg.Checkpoints); err != nil {
-		return cfg, err
-	}
-	timing := map[string]func() node.Timing{"lan": node.LAN, "loopback": node.Loopback}[f.timing]
-	if timing == nil {
-		return cfg, cli.Usagef("--timing is %q: choose lan or loopback", f.timing)
-	}
-	cfg.Timing = timing()
-	var err error
-	if cfg.Storage.Tiers, err = f.tiers.tiers(f.data); err != nil {
-		return cfg, err
-	}
-	if cfg.Webhook, err = f.webhook.endpoint(outside); err != nil {
-		return cfg, err
-	}
-	if cfg.ConsoleURL, err = f.webhook.consoleURL(); err != nil {
-		return cfg, err
-	}
-	if cfg.Cluster, err = node.LoadClusterFile(f.cluster); err != nil {
-		if errors.Is(err, os.ErrNotExist) {
-			return cfg, cli.Misuse(cli.CodeClusterFile, fmt.Sprintf("make one with `exonode init --out %s`, and copy the same file to every node; for a restored node, `exonode restore` has written one", f.cluster), err)
-		}
-		return cfg, err
-	}
-	if cfg.Forward, cfg.ForwardFile, err = f.forward.follow(outside, cfg.Cluster.Genesis.ClusterName); err != nil {
-		return cfg, err
-	}
-	watchBucketCredentials(outside, cfg.Storage.Tiers, cfg.ForwardFile)
-	watchKubernetesAccount(cfg.Files, f.kubernetesAccount)
-	if f.hooks != "" {
-		hooks, err := hookfile.Load(&a.Files, f.hooks, len(cfg.Cluster.Genesis.Grants) > 0 && f.withoutToken == "", logger)
-		if err != nil {
-			return cfg, err
-		}
-		cfg.API.HookFile = hooks
-	}
-	err = f.secureAPI(a, &cfg)
-	return cfg, err
 }
 
 // NewLogger returns the logger of a node, which hides secrets.

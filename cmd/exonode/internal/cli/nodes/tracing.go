@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -73,21 +74,28 @@ func startTracing(ctx context.Context, files *reread.Set, version string, logger
 // collectorClient returns a client that follows the files of OpenTelemetry's variables. The exporter would read them
 // only once. As in the exporter, a file that can't be used is left out, and the exporter reports it.
 func collectorClient(files *reread.Set, getenv func(string) string) *http.Client {
-	get := func(name string) string {
-		return cmp.Or(getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), getenv("OTEL_EXPORTER_OTLP_"+name))
-	}
 	secure := certfile.NewClient()
-	if ca := get("CERTIFICATE"); ca != "" {
-		_ = secure.LoadAuthorities(files, ca)
-	}
-	if cert := get("CLIENT_CERTIFICATE"); cert != "" {
-		_ = secure.LoadPair(files, cert, get("CLIENT_KEY"))
-	}
+	_ = loadCollectorFiles(secure, files, getenv)
 	timeout := 10 * time.Second // OpenTelemetry's default
-	if set, err := time.ParseDuration(get("TIMEOUT") + "ms"); err == nil {
+	if set, err := time.ParseDuration(exporterSetting(getenv, "TIMEOUT") + "ms"); err == nil {
 		timeout = set
 	}
 	return &http.Client{Transport: &collector{files: secure}, Timeout: timeout}
+}
+
+func exporterSetting(getenv func(string) string, name string) string {
+	return cmp.Or(getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), getenv("OTEL_EXPORTER_OTLP_"+name))
+}
+
+// loadCollectorFiles adds those files that are usable to a client. It returns the errors of the others.
+func loadCollectorFiles(secure *certfile.Client, files *reread.Set, getenv func(string) string) (err error) {
+	if ca := exporterSetting(getenv, "CERTIFICATE"); ca != "" {
+		err = secure.LoadAuthorities(files, ca)
+	}
+	if cert := exporterSetting(getenv, "CLIENT_CERTIFICATE"); cert != "" {
+		err = errors.Join(err, secure.LoadPair(files, cert, exporterSetting(getenv, "CLIENT_KEY")))
+	}
+	return err
 }
 
 // collector sends requests with the certificates that work.

@@ -16,7 +16,7 @@ import (
 
 // nameFiles has status report the files without which the next start would fail. --hooks and --forward report themselves.
 func (f *serveFlags) nameFiles(set *reread.Set) {
-	set.NameFlag("--tls-cert or --tls-key", f.tlsCert)
+	set.NameFlag(certificateFlag, f.tlsCert)
 	set.NameFlag("--webhook-secret-file", f.webhook.secretFile)
 	set.NameFlag("--witness-logs", f.witnessLogs)
 	set.NameFlag("--witnesses", f.witnesses)

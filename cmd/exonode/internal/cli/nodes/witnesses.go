@@ -13,24 +13,30 @@ import (
 	"github.com/exonode/exonode/node/checkpoints"
 )
 
-// witnessing reads the files of --witnesses and --witness-logs, and adds them to a set.
-func (f *serveFlags) witnessing(a *cli.App, set *reread.Set, cfg *node.Checkpoints) error {
-	if f.witnesses != "" {
-		source := a.PolicySource(f.witnesses, func(p *checkpoint.Policy) error {
-			if err := checkpoints.CheckWitnesses(p); err != nil {
-				return cli.Misuse(cli.CodePolicy, "the file needs a line `witness NAME VKEY URL` per outside witness, and a quorum of them; logs that this node cosigns belong in --witness-logs",
-					fmt.Errorf("--witnesses %s: %w", f.witnesses, err))
-			}
-			return nil
-		})
-		source.Describe = describeWitnesses
-		file, err := reread.Load(set, source)
-		if err != nil {
-			return err
-		}
-		cfg.Witnesses = file.Value()
-		cfg.RenewWitnesses = file.Value
+// loadWitnesses reads the file of --witnesses, and adds it to a set.
+func (f *serveFlags) loadWitnesses(a *cli.App, set *reread.Set, cfg *node.Checkpoints) error {
+	if f.witnesses == "" {
+		return nil
 	}
+	source := a.PolicySource(f.witnesses, func(p *checkpoint.Policy) error {
+		if err := checkpoints.CheckWitnesses(p); err != nil {
+			return cli.Misuse(cli.CodePolicy, "the file needs a line `witness NAME VKEY URL` per outside witness, and a quorum of them; logs that this node cosigns belong in --witness-logs",
+				fmt.Errorf("--witnesses %s: %w", f.witnesses, err))
+		}
+		return nil
+	})
+	source.Describe = describeWitnesses
+	file, err := reread.Load(set, source)
+	if err != nil {
+		return err
+	}
+	cfg.Witnesses = file.Value()
+	cfg.RenewWitnesses = file.Value
+	return nil
+}
+
+// loadWitnessLogs does the same for --witness-logs.
+func (f *serveFlags) loadWitnessLogs(a *cli.App, set *reread.Set, cfg *node.Checkpoints) error {
 	if f.witnessLogs == "" {
 		return nil
 	}
