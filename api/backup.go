@@ -23,6 +23,15 @@ type BackupReport struct {
 	DeletedBefore time.Time `json:"deleted_before,omitzero"`
 	// Ephemeral says where the backup is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
 	Ephemeral string `json:"ephemeral,omitempty"`
+	// Names are those by which a verification recognises a single backup: its path, and digests of its content. After is the
+	// path of an earlier backup that it needs. Continues is set if it has only added a file to a directory.
+	Names     []string `json:"names,omitempty"`
+	After     string   `json:"after,omitempty"`
+	Continues bool     `json:"continues,omitempty"`
+	// Unconfirmed is set if a single backup went to a pipe. It counts once it is verified, or once a report has Confirms.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// Confirms means that the last single backup was stored. The other fields are then ignored.
+	Confirms bool `json:"confirms,omitempty"`
 	// Findings is nil unless the backup follows the chain, and its writer is newer than 0.4.0. Problem then repeats them.
 	// A report with findings, but without Entries, is from a round that has added nothing.
 	Findings *BackupFindings `json:"findings,omitempty"`
@@ -63,4 +72,21 @@ type BackupSeries struct {
 	Stays string `json:"stays,omitempty"`
 	// Overdue is set once the series has outlasted the period of KeepSeconds.
 	Overdue bool `json:"overdue,omitempty"`
+	// Began is the earliest time to which the series can be restored, by the nodes' clocks. It is zero until it has a part.
+	Began time.Time `json:"began,omitzero"`
+	// Damaged is set if the writer knows that the series can't be restored in full.
+	Damaged bool `json:"damaged,omitempty"`
+	// Checked is the time of the last verification that has left its result in the location. Failure is empty if that has passed.
+	Checked time.Time `json:"checked,omitzero"`
+	Failure string    `json:"failure,omitempty"`
+}
+
+// BackupVerification tells a cluster the result of `exonode backup verify`. It is the body of POST /v1/backup/verification.
+type BackupVerification struct {
+	// Names has the locations that were read. For a single backup, it also has the digests of BackupReport.Names.
+	Names []string `json:"names,omitempty"`
+	// Series is the ID of the series that was read, if the backup follows the chain.
+	Series string `json:"series,omitempty"`
+	// Failure describes the damage. It is empty if the backup is sound.
+	Failure string `json:"failure,omitempty"`
 }

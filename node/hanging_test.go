@@ -135,7 +135,7 @@ var otherRoutes = strings.Split(strings.Join(strings.Fields(`
 	RedactionService/RecordLoss,
 	POST /v1/events, OPTIONS /v1/events, POST /v1/append, POST /v1/logs, POST /v1/hooks/{name}, GET /v1/hooks/{name},
 	POST /v1/permits, POST /v1/permits/{sequence}/outcome, POST /witness/add-checkpoint, POST /v1/health,
-	POST /v1/log-level, POST /v1/node-key, POST /v1/secret, POST /v1/backup, POST /v1/erasures,
+	POST /v1/log-level, POST /v1/node-key, POST /v1/secret, POST /v1/backup, POST /v1/backup/verification, POST /v1/erasures,
 	GET /v1/lab, GET /v1/lab/scenario, POST /v1/lab/actions, POST /v1/lab/probes`), " "), ", ")
 
 // TestRoutesWithHangingArchive checks that no read outlasts its caller. All times are those of a bubble.

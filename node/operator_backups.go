@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -17,6 +19,11 @@ func (o *operator) AdviseBackup(ctx context.Context, report api.BackupReport) (w
 	}
 	single := report.Location == "" && report.Entries > 0
 	return o.backups.Note(ctx, report, single && o.mayHaveRedacted(ctx, report.Entries))
+}
+
+// AdviseVerification implements nodeapi.BackupAdviser.
+func (o *operator) AdviseVerification(ctx context.Context, result api.BackupVerification) (confirmed time.Time, _ error) {
+	return o.backups.NoteVerification(ctx, result)
 }
 
 // mayHaveRedacted reports whether the chain has a redaction from an entry on, or can't be read.
@@ -36,5 +43,6 @@ func (o *operator) addBackupsTo(s *nodeapi.Status) {
 		return
 	}
 	s.Backups = o.backups.Status(view.Epoch())
-	s.BackupMissing = len(s.Backups) == 0 && view.Gates().Policy().Environment != gates.Development
+	exists := slices.ContainsFunc(s.Backups, func(b nodeapi.Backup) bool { return !b.Unconfirmed })
+	s.BackupMissing = !exists && view.Gates().Policy().Environment != gates.Development
 }

@@ -19,6 +19,7 @@ func backups(c *cluster) (out []Problem) {
 	for _, b := range all {
 		namesake := func(other *exonodev1.Backup) bool { return other != b && other.GetLocation() == b.GetLocation() }
 		out = append(out, stoppedBackup(b, slices.ContainsFunc(all, namesake))...)
+		out = append(out, damagedBackup(b)...)
 		out = append(out, backupFindings(b)...)
 		out = append(out, undeletedSeries(b)...)
 	}
@@ -42,10 +43,17 @@ func backupSetup(c *cluster) (out []Problem) {
 		}
 		out = append(out, Problem{CodeDataEphemeral, Notice, "", text, sentence(hostinfo.EphemeralBackupRemedy)})
 	}
-	if c.view.GetBackupMissing() {
+	switch {
+	case !c.view.GetBackupMissing():
+	case len(all) == 0:
 		out = append(out, Problem{
 			CodeBackupMissing, Notice, "", "no backup has been reported",
 			"Keep `exonode backup follow LOCATION` running, with a bucket or a directory at another site: see docs/run/back-up.md.",
+		})
+	case all[0].GetDamage() == "":
+		out = append(out, Problem{
+			CodeBackupMissing, Notice, "", "the only backup went to a pipe, and nothing shows that it was stored",
+			"Check the stored copy with `exonode backup verify`. Or run `exonode backup confirm` whenever the whole pipeline has succeeded.",
 		})
 	}
 	return out
@@ -71,15 +79,45 @@ func stoppedBackup(b *exonodev1.Backup, hasNamesake bool) []Problem {
 	return []Problem{p}
 }
 
-// backupFindings reports what a writer has found about its newest series.
+// damagedBackup reports damage, or else the series that have vanished. A location that is emptied shows both at first.
+func damagedBackup(b *exonodev1.Backup) []Problem {
+	subject := "the backup in " + b.GetLocation()
+	remedy := "The writer begins a new series by itself. If this warning stays, remove the cause that it names. Then run `exonode backup verify LOCATION`."
+	switch {
+	case b.GetDamage() == "":
+		return vanishedSeries(b)
+	case b.GetLocation() == "":
+		subject = "the last single backup"
+		remedy = "Make a new full backup, in a new file or directory. Or repair this one from a copy, and run `exonode backup verify` again."
+	case b.GetVerificationFailed():
+		remedy = "Unless the writer begins a new series by itself, move the damaged file away, and restart the writer. " +
+			"If you repair the file instead, or only a copy was damaged, run `exonode backup verify LOCATION` again."
+	}
+	return []Problem{{CodeBackupUnrestorable, Warning, "", subject + " can't be restored: " + b.GetDamage(), remedy}}
+}
+
+// vanishedSeries reports series that something else than the writer has deleted. That is a warning if none was left.
+func vanishedSeries(b *exonodev1.Backup) []Problem {
+	loss := b.GetLoss()
+	if len(loss.GetSeries()) == 0 {
+		return nil
+	}
+	seen := loss.GetLastSeen().AsTime().UTC().Format(time.RFC3339)
+	series := list(loss.GetSeries(), mostNamed)
+	p := Problem{
+		CodeBackupAtRisk, Notice, "", fmt.Sprintf("in %s, series %s went missing after %s, and the writer didn't delete it", b.GetLocation(), series, seen),
+		"Check that the share is mounted, and stop whatever deletes backups. Then copy them back, or accept the loss with `exonode backup deleted LOCATION`.",
+	}
+	if loss.GetTotal() {
+		p.Severity = Warning
+		p.Text = fmt.Sprintf("all backups in %s went missing after %s (series %s), and the writer has begun again", b.GetLocation(), seen, series)
+	}
+	return []Problem{p}
+}
+
+// backupFindings reports what else a writer has found about its location.
 func backupFindings(b *exonodev1.Backup) (out []Problem) {
 	subject := "the backup in " + b.GetLocation()
-	if damage := b.GetDamage(); damage != "" {
-		out = append(out, Problem{
-			CodeBackupUnrestorable, Warning, "", subject + " can't be restored: " + damage,
-			"The writer begins a new series by itself. If this warning stays, remove the cause that it names. Then run `exonode backup verify LOCATION`.",
-		})
-	}
 	if other := b.GetOtherLedger(); other != "" {
 		out = append(out, Problem{
 			CodeBackupOtherLedger, Warning, "", subject + " has met two ledgers: " + other,

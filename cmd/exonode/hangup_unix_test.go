@@ -22,7 +22,7 @@ import (
 )
 
 // shortCommands end by themselves, and on SIGHUP. exec passes the signal to its child.
-var shortCommands = regexp.MustCompile(`^(anchor verify|audit.*|backup( deleted| unfollow| verify)?|catalog.*|chaos( down| env| leads| scenarios| status)?|check|checkpoint|cluster.*|` +
+var shortCommands = regexp.MustCompile(`^(anchor verify|audit.*|backup( confirm| deleted| unfollow| verify)?|catalog.*|chaos( down| env| leads| scenarios| status)?|check|checkpoint|cluster.*|` +
 	`completion.*|debug|evidence.*|exec|expiry.*|export|get|grant.*|head|hold.*|init|key.*|list|login|logout|lookup|mapping.*|permit.*|policy.*|principal.*|receipt.*|` +
 	`ready|redact|request( approve| list| reject| show| withdraw)?|reset|restore|review.*|source.*|status|token.*|trust.*|ui|verify|version|veto)$`)
 

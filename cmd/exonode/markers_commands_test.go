@@ -21,6 +21,7 @@ var markedArguments = map[string][]string{
 	"anchor verify":           {"$URL --trust $TRUST --workspace private-workspace"},
 	"audit report":            {"--from 2020-01-01 --to 2100-01-01 --out report"},
 	"backup":                  {"--out full.backup"},
+	"backup confirm":          {""},
 	"backup deleted":          {"--yes"},
 	"backup unfollow":         {"store"},
 	"catalog list":            {"", "--all"},

@@ -228,6 +228,14 @@ groups:
           summary: The backup in {{ $labels.location }} can't be restored.
           description: The writer begins a new series by itself. `exonode status` names the damage, and anything that holds up the writer.
 
+      - alert: ExonodeBackupVanished
+        expr: max by (job, location) (exonode_backup_vanished{job="exonode"} and on (job, instance) exonode_is_leader{job="exonode"} == 1) > 0
+        for: 1m
+        labels: {severity: warning, code: backup_at_risk}
+        annotations:
+          summary: All earlier backups have vanished from {{ $labels.location }}.
+          description: Run `exonode status`. Check that the share is mounted, and find out who has deleted them.
+
       - alert: ExonodeBackupOtherLedger
         expr: max by (job, location) (exonode_backup_other_ledger{job="exonode"} and on (job, instance) exonode_is_leader{job="exonode"} == 1) > 0
         for: 1m

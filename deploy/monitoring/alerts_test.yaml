@@ -233,6 +233,8 @@ tests:
       - {series: 'exonode_backup_unrestorable{job="exonode", instance="a", location="/far"}', values: 0x4 1x5 0x9}
       - {series: 'exonode_backup_unrestorable{job="exonode", instance="a", location="/near"}', values: 0x20}
       - {series: 'exonode_backup_unrestorable{job="exonode", instance="b", location="/near"}', values: 1x20}
+      - {series: 'exonode_backup_vanished{job="exonode", instance="a", location="/far"}', values: 0x4 1x5 0x9}
+      - {series: 'exonode_backup_vanished{job="exonode", instance="b", location="/near"}', values: 1x20}
       - {series: 'exonode_backup_other_ledger{job="exonode", instance="a", location="/far"}', values: 0x4 1x5 0x9}
       - {series: 'exonode_backup_other_ledger{job="exonode", instance="a", location="/near"}', values: 0x20}
       - {series: 'exonode_backup_other_ledger{job="exonode", instance="b", location="/near"}', values: 1x20}
@@ -246,6 +248,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="ExonodeBackupStopped", location="/far"}', value: 1}
           - {labels: '{alertname="ExonodeBackupUnrestorable", location="/far"}', value: 1}
+          - {labels: '{alertname="ExonodeBackupVanished", location="/far"}', value: 1}
           - {labels: '{alertname="ExonodeBackupOtherLedger", location="/far"}', value: 1}
           - {labels: '{alertname="ExonodeBackupNotDeleted", location="/far"}', value: 1}
       - {expr: 'count(ALERTS{alertname=~"ExonodeBackup.*"})', eval_time: 16m, exp_samples: []}

@@ -151,7 +151,7 @@ var table = []Operation{
 		Reason: "it repairs copies of the chain",
 	},
 	{Action: "profile a node, or set its log level", Way: Immediate, Routes: []string{"POST /v1/debug", "POST /v1/log-level"}, Reason: "it must work without a quorum"},
-	{Action: "report a backup", Way: Immediate, Routes: []string{"POST /v1/backup"}, Reason: "it changes only the status"},
+	{Action: "report a backup", Way: Immediate, Routes: []string{"POST /v1/backup", "POST /v1/backup/verification"}, Reason: "it changes only the status"},
 	{Action: "have another log's checkpoint cosigned", Way: Immediate, Routes: []string{"POST /witness/add-checkpoint"}, Reason: "the node's settings name the logs"},
 	{Action: "inject faults", Way: Immediate, Routes: []string{"POST /v1/lab/actions", "POST /v1/lab/probes"}, Reason: "only the chaos lab serves it"},
 }

@@ -78,9 +78,12 @@ type Refiller interface {
 	RefillArchive(context.Context, Caller, api.Refill) (api.Refilled, error)
 }
 
-// BackupAdviser records the report of a backup for the status. It returns a warning for the backup's writer, or "".
+// BackupAdviser records what callers report about backups, for the status.
 type BackupAdviser interface {
+	// AdviseBackup returns a warning for the backup's writer, or "".
 	AdviseBackup(context.Context, api.BackupReport) (warning string, _ error)
+	// AdviseVerification returns the time of the unconfirmed backup that the result confirms, or zero.
+	AdviseVerification(context.Context, api.BackupVerification) (confirmed time.Time, _ error)
 }
 
 // Copies are the places that have had erased payloads, besides the members' ledgers.

@@ -112,7 +112,23 @@ type Backup struct {
 	Ephemeral         string
 	// Findings is nil for other backups than following ones, and for writers up to 0.4.0.
 	Findings *api.BackupFindings
+	// ReachesBackTo and Verified may be zero. Failure is the damage that a verification has found.
+	ReachesBackTo, Verified time.Time
+	Failure                 string
+	Unconfirmed             bool
+	// Loss is nil unless series have vanished.
+	Loss *BackupLoss
 }
+
+// BackupLoss describes vanished series. Its message in exonode.proto explains the fields.
+type BackupLoss struct {
+	Series   []string
+	LastSeen time.Time
+	Total    bool
+}
+
+// Damage says why the backup can't be restored, or returns "".
+func (b Backup) Damage() string { return cmp.Or(b.Found().Damage, b.Failure) }
 
 // Found returns the findings, which are empty if there are none.
 func (b Backup) Found() api.BackupFindings { return *cmp.Or(b.Findings, new(api.BackupFindings)) }
@@ -121,7 +137,17 @@ func backupToProto(b Backup) *exonodev1.Backup {
 	found := b.Found()
 	p := &exonodev1.Backup{
 		Location: b.Location, Age: durationpb.New(b.Age), Every: durationpb.New(b.Every), Entries: b.Entries, Problem: b.Problem,
-		Damage: found.Damage, OtherLedger: found.OtherLedger, Risk: found.Risk, Obstacle: found.Obstacle, Ephemeral: b.Ephemeral,
+		Damage: b.Damage(), OtherLedger: found.OtherLedger, Risk: found.Risk, Obstacle: found.Obstacle, Ephemeral: b.Ephemeral,
+		VerificationFailed: b.Failure != "" && found.Damage == "", Unconfirmed: b.Unconfirmed,
+	}
+	if !b.ReachesBackTo.IsZero() {
+		p.ReachesBackTo = timestamppb.New(b.ReachesBackTo)
+	}
+	if !b.Verified.IsZero() {
+		p.Verified = timestamppb.New(b.Verified)
+	}
+	if loss := b.Loss; loss != nil {
+		p.Loss = &exonodev1.BackupLoss{Series: loss.Series, LastSeen: timestamppb.New(loss.LastSeen), Total: loss.Total}
 	}
 	for _, s := range found.Series {
 		series := &exonodev1.BackupSeries{Id: s.ID, Stays: s.Stays, Overdue: s.Overdue}

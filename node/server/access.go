@@ -173,6 +173,8 @@ var needs = map[string]need{
 	"POST /v1/log-level": operates,
 	"POST /v1/backup":    audits,
 
+	"POST /v1/backup/verification": audits,
+
 	"GET /v1/policy":                     anybody,
 	"POST /v1/policy/check":              anybody,
 	"POST /v1/policy/try":                reads,

@@ -41,6 +41,8 @@ var matrix = map[string]string{
 	"POST /v1/log-level": "operator",
 	"POST /v1/backup":    "auditor",
 
+	"POST /v1/backup/verification": "auditor",
+
 	"GET /v1/policy":                     everyRole,
 	"POST /v1/policy/check":              everyRole,
 	"POST /v1/policy/try":                "reader auditor approver operator legislator judge",

@@ -19,7 +19,10 @@ const (
 	maxBackupText    = 1000
 	maxBackupSeries  = 100
 	maxSeriesID      = 100
+	maxBackupNames   = 16
 	maxBackupSeconds = 366 * 24 * 3600
+
+	maxVerificationBytes = 256 << 10
 )
 
 // postBackup notes the state of a backup. A node can't tell that from the caller's reads.
@@ -40,10 +43,58 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Add(api.WarningHeader, headerText(warning))
 	}
 	failed := report.Findings != nil && (report.Entries == 0 || report.Findings.Damage != "")
-	if !report.Ended && !failed {
+	if !report.Ended && !report.Unconfirmed && !failed {
 		s.metrics.backup.SetToCurrentTime()
 	}
 	writeJSON(w, http.StatusOK, struct{}{})
+	return nil
+}
+
+// postBackupVerification notes whether a backup is sound. It has its own route, since a node of 0.5.0 counts every
+// report to postBackup as a backup.
+func (s *service) postBackupVerification(w http.ResponseWriter, r *http.Request) error {
+	body, err := s.body(w, r)
+	if err != nil {
+		return err
+	}
+	result, err := parseBackupVerification(body)
+	if err != nil {
+		return &api.Error{Code: api.BadField, Message: "invalid result: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
+	}
+	confirmed, err := s.node.AdviseVerification(r.Context(), result)
+	if err != nil {
+		return err
+	}
+	if !confirmed.IsZero() {
+		s.metrics.backup.Set(float64(confirmed.Unix()))
+	}
+	writeJSON(w, http.StatusOK, struct{}{})
+	return nil
+}
+
+func parseBackupVerification(body []byte) (v api.BackupVerification, _ error) {
+	if len(body) > maxVerificationBytes {
+		return v, fmt.Errorf("want at most %d bytes", maxVerificationBytes)
+	}
+	body = bytes.TrimLeft(body, "\uFEFF \t\r\n")
+	if !bytes.HasPrefix(body, []byte("{")) {
+		return v, errors.New("want a JSON object")
+	}
+	if err := json.Unmarshal(body, &v); err != nil {
+		return v, err
+	}
+	shortenTexts(&v.Series, &v.Failure)
+	return v, checkBackupNames(v.Names)
+}
+
+// checkBackupNames also shortens the names.
+func checkBackupNames(names []string) error {
+	if len(names) > maxBackupNames {
+		return fmt.Errorf("names: want at most %d", maxBackupNames)
+	}
+	for i := range names {
+		shortenTexts(&names[i])
+	}
 	return nil
 }
 
@@ -77,7 +128,10 @@ func parseBackupReport(body []byte) (r api.BackupReport, _ error) {
 	if r.KeepSeconds < 0 {
 		return r, errors.New("keep_seconds: want 0 or more")
 	}
-	shortenTexts(&r.Problem, &r.Ephemeral)
+	if err := checkBackupNames(r.Names); err != nil {
+		return r, err
+	}
+	shortenTexts(&r.Problem, &r.Ephemeral, &r.After)
 	if written.Findings == nil {
 		return r, nil
 	}
@@ -114,14 +168,21 @@ func (w *writtenFindings) check() (*api.BackupFindings, error) {
 		s.Epoch = uint64(written.Epoch)
 		s.Base = uint64(written.Base)
 		s.Entries = uint64(written.Entries)
-		s.Due = s.Due.UTC()
-		if year := s.Due.Year(); year < 1 || year > 9998 { // the record must stay valid JSON
-			s.Due = time.Time{}
-		}
-		shortenTexts(&s.Stays)
+		cleanTimes(&s.Due, &s.Began, &s.Checked)
+		shortenTexts(&s.Stays, &s.Failure)
 		found.Series = append(found.Series, s)
 	}
 	return &found, nil
+}
+
+// cleanTimes drops the times that would make the record invalid JSON.
+func cleanTimes(times ...*time.Time) {
+	for _, t := range times {
+		*t = t.UTC()
+		if year := t.Year(); year < 1 || year > 9998 {
+			*t = time.Time{}
+		}
+	}
 }
 
 func shortenTexts(texts ...*string) {

@@ -21,8 +21,12 @@ var backupGauges = []struct {
 		func(b nodeapi.Backup) float64 { return flag(health.BackupOverdue(b.Age, b.Every)) },
 	},
 	{
-		"exonode_backup_unrestorable", "1 if the writer has found that its newest series can't be restored.",
-		func(b nodeapi.Backup) float64 { return flag(b.Found().Damage != "") },
+		"exonode_backup_unrestorable", "1 if the writer or a verification has found that the newest series can't be restored.",
+		func(b nodeapi.Backup) float64 { return flag(b.Damage() != "") },
+	},
+	{
+		"exonode_backup_vanished", "1 if all series have vanished from the location, until someone accepts that.",
+		func(b nodeapi.Backup) float64 { return flag(b.Loss != nil && b.Loss.Total && b.Damage() == "") },
 	},
 	{
 		"exonode_backup_other_ledger", "1 if the writer has found a second ledger in its location, or at its addresses.",

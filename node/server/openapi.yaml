@@ -1486,6 +1486,26 @@ paths:
         "429": {$ref: '#/components/responses/Busy'}
         5XX: {$ref: '#/components/responses/Unavailable'}
 
+  /v1/backup/verification:
+    post:
+      operationId: noteBackupVerification
+      tags: [maintenance]
+      summary: Report whether a backup is sound
+      description: Requires an auditor without a scope. The status shows the result. A backup that the cluster doesn't know is ignored.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/BackupVerification'}
+            example: {names: [/var/backups/daily]}
+      responses:
+        "200": {$ref: '#/components/responses/Done'}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthenticated'}
+        "403": {$ref: '#/components/responses/Forbidden'}
+        "429": {$ref: '#/components/responses/Busy'}
+        5XX: {$ref: '#/components/responses/Unavailable'}
+
   /v1/lab:
     get:
       operationId: getLab
@@ -3039,7 +3059,18 @@ components:
         ended: {type: [boolean, "null"], description: No more backups will go to the location.}
         deleted_before: {type: [string, "null"], format: date-time, minLength: 20, description: "With `ended`, the backups that were made before this time are deleted: those in the location, or the single backups if there is none."}
         ephemeral: {type: [string, "null"], description: "Where the backup is, if it won't outlast a restart or its container."}
+        names: {type: [array, "null"], maxItems: 16, items: {type: [string, "null"]}, description: "The names by which a verification recognises a single backup, such as its path."}
+        after: {type: [string, "null"], description: The path of an earlier backup that a single one needs.}
+        continues: {type: [boolean, "null"], description: "The single backup has only added a file to a directory, so earlier verifications still count."}
+        unconfirmed: {type: [boolean, "null"], description: The single backup went to a pipe. It counts once it is verified or confirmed.}
+        confirms: {type: [boolean, "null"], description: The last single backup was stored. The other fields are then ignored.}
         findings: {$ref: '#/components/schemas/BackupFindings'}
+    BackupVerification:
+      type: object
+      properties:
+        names: {type: [array, "null"], maxItems: 16, items: {type: [string, "null"]}, description: "The locations that were read, or the `names` of a single backup."}
+        series: {type: [string, "null"], description: The ID of the series of a following backup.}
+        failure: {type: [string, "null"], description: The damage. It is empty if the backup is sound.}
     BackupFindings:
       type: [object, "null"]
       description: What the writer of a following backup knows about its location. An empty text means that all is well.
@@ -3064,6 +3095,10 @@ components:
         due: {type: [string, "null"], format: date-time, minLength: 20, description: When the writer expects to delete it.}
         stays: {type: [string, "null"], description: Why the writer leaves it to a person to delete it.}
         overdue: {type: [boolean, "null"], description: It has outlasted `keep_seconds`.}
+        began: {type: [string, "null"], format: date-time, minLength: 20, description: The earliest time to which it can be restored.}
+        damaged: {type: [boolean, "null"], description: The writer knows that it can't be restored in full.}
+        checked: {type: [string, "null"], format: date-time, minLength: 20, description: The time of the last verification that has left its result in the location.}
+        failure: {type: [string, "null"], description: The damage that this verification has found.}
     LogLevelRequest:
       type: object
       required: [level]

@@ -186,6 +186,8 @@ func (s *service) webRoutes() map[string]webRoute {
 		"POST /v1/log-level": maintain(s, postLogLevel),
 		"POST /v1/backup":    s.postBackup,
 
+		"POST /v1/backup/verification": s.postBackupVerification,
+
 		"GET /v1/lab":          s.inLab(asJSON(s.getLab)),
 		"GET /v1/lab/scenario": s.inLab(s.getLabScenario),
 		"POST /v1/lab/actions": s.inLab(withJSON(s, s.postLabAction)),

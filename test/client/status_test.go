@@ -28,6 +28,7 @@ func TestStatusReachesClient(t *testing.T) {
 	sent.Upkeep.Undelivered[0].Reason = undelivered.QueueFull
 	sent.ForgottenTokens = nil // the server adds them, depending on the caller
 
+	sent.Backups[0].Findings.Damage = "" // or the message would leave out that a verification has failed
 	message := nodeapi.StatusToProto(sent)
 	if got, want := unsetFields(message.ProtoReflect()), []string{"exonode.v1.StatusResponse.forgotten_tokens", "exonode.v1.StatusResponse.unreadable_sources"}; !slices.Equal(got, want) {
 		t.Errorf("the message lacks %v, want only %v", got, want)

@@ -148,3 +148,22 @@ func TestAdviceBackupAtRisk(t *testing.T) {
 	must(t, writer.DescribeBackup(c.ctx, report))
 	a.resolved()
 }
+
+func TestAdviceBackupVanished(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 1})
+	store := filepath.Join(t.TempDir(), "store")
+	stop := (&advice{c: c}).follow(store)
+	id := c.awaitSeries(store)
+	c.await("its report", func(context.Context) (bool, error) {
+		return strings.Contains(c.cli(0, "n1", "status"), "reaches back"), nil
+	})
+	stop()
+	c.deleteSeries(store, id)
+	(&advice{c: c}).follow(store)
+
+	a := c.advice(health.CodeBackupAtRisk)
+	a.says(id, "accept the loss")
+	a.exonode(append(a.command("exonode backup deleted", "LOCATION", store), "--yes")...)
+	a.resolved()
+}

@@ -4651,7 +4651,17 @@ type Backup struct {
 	// Why the writer can't be expected to delete any series in time.
 	Obstacle string `protobuf:"bytes,10,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
 	// Where the backup is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
-	Ephemeral     string `protobuf:"bytes,11,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	Ephemeral string `protobuf:"bytes,11,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
+	// The earliest time to which a following backup can be restored; unset if that is unknown.
+	ReachesBackTo *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=reaches_back_to,json=reachesBackTo,proto3" json:"reaches_back_to,omitempty"`
+	// When `exonode backup verify` last passed. Series that are damaged or missing don't count. Unset means never.
+	Verified *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=verified,proto3" json:"verified,omitempty"`
+	// Set if `exonode backup verify` has found the damage, and the writer has not.
+	VerificationFailed bool `protobuf:"varint,14,opt,name=verification_failed,json=verificationFailed,proto3" json:"verification_failed,omitempty"`
+	// Set if a single backup went to a pipe, and nothing has shown that it was stored. It counts as no backup.
+	Unconfirmed bool `protobuf:"varint,15,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// Set if series have vanished from the location before their time.
+	Loss          *BackupLoss `protobuf:"bytes,16,opt,name=loss,proto3" json:"loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4763,6 +4773,105 @@ func (x *Backup) GetEphemeral() string {
 	return ""
 }
 
+func (x *Backup) GetReachesBackTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ReachesBackTo
+	}
+	return nil
+}
+
+func (x *Backup) GetVerified() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Verified
+	}
+	return nil
+}
+
+func (x *Backup) GetVerificationFailed() bool {
+	if x != nil {
+		return x.VerificationFailed
+	}
+	return false
+}
+
+func (x *Backup) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *Backup) GetLoss() *BackupLoss {
+	if x != nil {
+		return x.Loss
+	}
+	return nil
+}
+
+// BackupLoss describes the series that have vanished from a location.
+type BackupLoss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their IDs, oldest first.
+	Series []string `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
+	// When they were last reported.
+	LastSeen *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=last_seen,json=lastSeen,proto3" json:"last_seen,omitempty"`
+	// Set if no intact series was left.
+	Total         bool `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupLoss) Reset() {
+	*x = BackupLoss{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupLoss) ProtoMessage() {}
+
+func (x *BackupLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupLoss.ProtoReflect.Descriptor instead.
+func (*BackupLoss) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *BackupLoss) GetSeries() []string {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+func (x *BackupLoss) GetLastSeen() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastSeen
+	}
+	return nil
+}
+
+func (x *BackupLoss) GetTotal() bool {
+	if x != nil {
+		return x.Total
+	}
+	return false
+}
+
 // BackupSeries is a full backup with the parts that continue it.
 type BackupSeries struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4780,7 +4889,7 @@ type BackupSeries struct {
 
 func (x *BackupSeries) Reset() {
 	*x = BackupSeries{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4792,7 +4901,7 @@ func (x *BackupSeries) String() string {
 func (*BackupSeries) ProtoMessage() {}
 
 func (x *BackupSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4805,7 +4914,7 @@ func (x *BackupSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSeries.ProtoReflect.Descriptor instead.
 func (*BackupSeries) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BackupSeries) GetId() string {
@@ -4851,7 +4960,7 @@ type TimeJump struct {
 
 func (x *TimeJump) Reset() {
 	*x = TimeJump{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4863,7 +4972,7 @@ func (x *TimeJump) String() string {
 func (*TimeJump) ProtoMessage() {}
 
 func (x *TimeJump) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4876,7 +4985,7 @@ func (x *TimeJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
 func (*TimeJump) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TimeJump) GetSequence() uint64 {
@@ -4921,7 +5030,7 @@ type UnreadableSource struct {
 
 func (x *UnreadableSource) Reset() {
 	*x = UnreadableSource{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +5042,7 @@ func (x *UnreadableSource) String() string {
 func (*UnreadableSource) ProtoMessage() {}
 
 func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5055,7 @@ func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableSource.ProtoReflect.Descriptor instead.
 func (*UnreadableSource) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *UnreadableSource) GetWorkspace() string {
@@ -5008,7 +5117,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5020,7 +5129,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5033,7 +5142,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -5130,7 +5239,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5142,7 +5251,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5155,7 +5264,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -5362,7 +5471,7 @@ type NodeRefusal struct {
 
 func (x *NodeRefusal) Reset() {
 	*x = NodeRefusal{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5483,7 @@ func (x *NodeRefusal) String() string {
 func (*NodeRefusal) ProtoMessage() {}
 
 func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5496,7 @@ func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
 func (*NodeRefusal) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeRefusal) GetNodeId() string {
@@ -5432,7 +5541,7 @@ type NodeBar struct {
 
 func (x *NodeBar) Reset() {
 	*x = NodeBar{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5444,7 +5553,7 @@ func (x *NodeBar) String() string {
 func (*NodeBar) ProtoMessage() {}
 
 func (x *NodeBar) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5457,7 +5566,7 @@ func (x *NodeBar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
 func (*NodeBar) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *NodeBar) GetAccuser() string {
@@ -5515,7 +5624,7 @@ type ChainSplit struct {
 
 func (x *ChainSplit) Reset() {
 	*x = ChainSplit{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5636,7 @@ func (x *ChainSplit) String() string {
 func (*ChainSplit) ProtoMessage() {}
 
 func (x *ChainSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5649,7 @@ func (x *ChainSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
 func (*ChainSplit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ChainSplit) GetSequence() uint64 {
@@ -5570,7 +5679,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5582,7 +5691,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5595,7 +5704,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LogPosition) GetTerm() uint64 {
@@ -5629,7 +5738,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5641,7 +5750,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5654,7 +5763,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -5710,7 +5819,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5722,7 +5831,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5735,7 +5844,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -5807,7 +5916,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5819,7 +5928,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5832,7 +5941,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -5863,7 +5972,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5875,7 +5984,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5888,7 +5997,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -5924,7 +6033,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +6045,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +6058,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -6004,7 +6113,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6016,7 +6125,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6029,7 +6138,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -6075,7 +6184,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6087,7 +6196,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6100,7 +6209,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -6143,7 +6252,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6155,7 +6264,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6168,7 +6277,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -6221,7 +6330,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6233,7 +6342,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6246,7 +6355,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -6308,7 +6417,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6320,7 +6429,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6333,7 +6442,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Destination) GetName() string {
@@ -6476,7 +6585,7 @@ type Joiner struct {
 
 func (x *Joiner) Reset() {
 	*x = Joiner{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6488,7 +6597,7 @@ func (x *Joiner) String() string {
 func (*Joiner) ProtoMessage() {}
 
 func (x *Joiner) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6501,7 +6610,7 @@ func (x *Joiner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
 func (*Joiner) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Joiner) GetNodeId() string {
@@ -6559,7 +6668,7 @@ type BlockingLoss struct {
 
 func (x *BlockingLoss) Reset() {
 	*x = BlockingLoss{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6571,7 +6680,7 @@ func (x *BlockingLoss) String() string {
 func (*BlockingLoss) ProtoMessage() {}
 
 func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6584,7 +6693,7 @@ func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
 func (*BlockingLoss) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BlockingLoss) GetDescription() string {
@@ -6614,7 +6723,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6626,7 +6735,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6639,7 +6748,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -6680,7 +6789,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6692,7 +6801,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6705,7 +6814,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -6770,7 +6879,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +6891,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6795,7 +6904,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -6865,7 +6974,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6877,7 +6986,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6890,7 +6999,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Member) GetNodeId() string {
@@ -7060,7 +7169,7 @@ type StandbyLag struct {
 
 func (x *StandbyLag) Reset() {
 	*x = StandbyLag{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7072,7 +7181,7 @@ func (x *StandbyLag) String() string {
 func (*StandbyLag) ProtoMessage() {}
 
 func (x *StandbyLag) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7085,7 +7194,7 @@ func (x *StandbyLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
 func (*StandbyLag) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *StandbyLag) GetEntries() uint64 {
@@ -7111,7 +7220,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7123,7 +7232,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7245,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -7150,7 +7259,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7162,7 +7271,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7175,7 +7284,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -7196,7 +7305,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7208,7 +7317,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7221,7 +7330,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -7240,7 +7349,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7252,7 +7361,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7265,7 +7374,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -7279,7 +7388,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7291,7 +7400,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7304,7 +7413,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -7323,7 +7432,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7335,7 +7444,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7348,7 +7457,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -7362,7 +7471,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7374,7 +7483,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7387,7 +7496,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -7406,7 +7515,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7418,7 +7527,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7431,7 +7540,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 // PromoteRequest asks to make a standby a voter.
@@ -7445,7 +7554,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7457,7 +7566,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7470,7 +7579,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PromoteRequest) GetNodeId() string {
@@ -7489,7 +7598,7 @@ type PromoteResponse struct {
 
 func (x *PromoteResponse) Reset() {
 	*x = PromoteResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7501,7 +7610,7 @@ func (x *PromoteResponse) String() string {
 func (*PromoteResponse) ProtoMessage() {}
 
 func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7514,7 +7623,7 @@ func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
 func (*PromoteResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -7526,7 +7635,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7538,7 +7647,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7551,7 +7660,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -7565,7 +7674,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7577,7 +7686,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7590,7 +7699,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -7611,7 +7720,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7623,7 +7732,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7636,7 +7745,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -7658,7 +7767,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7670,7 +7779,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7683,7 +7792,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -7716,7 +7825,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +7837,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +7850,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Kind) GetName() string {
@@ -7804,7 +7913,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7816,7 +7925,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7829,7 +7938,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -7852,7 +7961,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7864,7 +7973,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7877,7 +7986,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -7906,7 +8015,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7918,7 +8027,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7931,7 +8040,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{91}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -7952,7 +8061,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7964,7 +8073,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7977,7 +8086,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{92}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -8000,7 +8109,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8012,7 +8121,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8025,7 +8134,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{93}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -8053,7 +8162,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[94]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8065,7 +8174,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[94]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8078,7 +8187,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{94}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -8457,7 +8566,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\aback_to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06backTo\"E\n" +
 	"\rWorkspaceLoad\x12\x1c\n" +
 	"\tworkspace\x18\x01 \x01(\tR\tworkspace\x12\x16\n" +
-	"\x06events\x18\x02 \x01(\x04R\x06events\"\xf1\x02\n" +
+	"\x06events\x18\x02 \x01(\x04R\x06events\"\xec\x04\n" +
 	"\x06Backup\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12+\n" +
 	"\x03age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12/\n" +
@@ -8470,7 +8579,17 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04risk\x18\t \x01(\tR\x04risk\x12\x1a\n" +
 	"\bobstacle\x18\n" +
 	" \x01(\tR\bobstacle\x12\x1c\n" +
-	"\tephemeral\x18\v \x01(\tR\tephemeral\"|\n" +
+	"\tephemeral\x18\v \x01(\tR\tephemeral\x12B\n" +
+	"\x0freaches_back_to\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\rreachesBackTo\x126\n" +
+	"\bverified\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\bverified\x12/\n" +
+	"\x13verification_failed\x18\x0e \x01(\bR\x12verificationFailed\x12 \n" +
+	"\vunconfirmed\x18\x0f \x01(\bR\vunconfirmed\x12*\n" +
+	"\x04loss\x18\x10 \x01(\v2\x16.exonode.v1.BackupLossR\x04loss\"s\n" +
+	"\n" +
+	"BackupLoss\x12\x16\n" +
+	"\x06series\x18\x01 \x03(\tR\x06series\x127\n" +
+	"\tlast_seen\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\blastSeen\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\bR\x05total\"|\n" +
 	"\fBackupSeries\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x03due\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x14\n" +
@@ -8791,7 +8910,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 99)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -8846,63 +8965,64 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*OpenRecovery)(nil),                // 50: exonode.v1.OpenRecovery
 	(*WorkspaceLoad)(nil),               // 51: exonode.v1.WorkspaceLoad
 	(*Backup)(nil),                      // 52: exonode.v1.Backup
-	(*BackupSeries)(nil),                // 53: exonode.v1.BackupSeries
-	(*TimeJump)(nil),                    // 54: exonode.v1.TimeJump
-	(*UnreadableSource)(nil),            // 55: exonode.v1.UnreadableSource
-	(*WebhookFailure)(nil),              // 56: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 57: exonode.v1.StorageStatus
-	(*NodeRefusal)(nil),                 // 58: exonode.v1.NodeRefusal
-	(*NodeBar)(nil),                     // 59: exonode.v1.NodeBar
-	(*ChainSplit)(nil),                  // 60: exonode.v1.ChainSplit
-	(*LogPosition)(nil),                 // 61: exonode.v1.LogPosition
-	(*NodeCopy)(nil),                    // 62: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 63: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 64: exonode.v1.Tier
-	(*Growth)(nil),                      // 65: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 66: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 67: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 68: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 69: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 70: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 71: exonode.v1.Destination
-	(*Joiner)(nil),                      // 72: exonode.v1.Joiner
-	(*BlockingLoss)(nil),                // 73: exonode.v1.BlockingLoss
-	(*ForgottenToken)(nil),              // 74: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 75: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 76: exonode.v1.Progress
-	(*Member)(nil),                      // 77: exonode.v1.Member
-	(*StandbyLag)(nil),                  // 78: exonode.v1.StandbyLag
-	(*MembersRequest)(nil),              // 79: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 80: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 81: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 82: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 83: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 84: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 85: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 86: exonode.v1.TransferResponse
-	(*PromoteRequest)(nil),              // 87: exonode.v1.PromoteRequest
-	(*PromoteResponse)(nil),             // 88: exonode.v1.PromoteResponse
-	(*RotateLogKeyRequest)(nil),         // 89: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 90: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 91: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 92: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 93: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 94: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 95: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 96: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 97: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 98: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 99: exonode.v1.RetireKindResponse
-	nil,                                 // 100: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 101: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 102: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 103: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 104: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 105: google.protobuf.Duration
+	(*BackupLoss)(nil),                  // 53: exonode.v1.BackupLoss
+	(*BackupSeries)(nil),                // 54: exonode.v1.BackupSeries
+	(*TimeJump)(nil),                    // 55: exonode.v1.TimeJump
+	(*UnreadableSource)(nil),            // 56: exonode.v1.UnreadableSource
+	(*WebhookFailure)(nil),              // 57: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 58: exonode.v1.StorageStatus
+	(*NodeRefusal)(nil),                 // 59: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 60: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 61: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 62: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 63: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 64: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 65: exonode.v1.Tier
+	(*Growth)(nil),                      // 66: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 67: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 68: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 69: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 70: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 71: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 72: exonode.v1.Destination
+	(*Joiner)(nil),                      // 73: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 74: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 75: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 76: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 77: exonode.v1.Progress
+	(*Member)(nil),                      // 78: exonode.v1.Member
+	(*StandbyLag)(nil),                  // 79: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 80: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 81: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 82: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 83: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 84: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 85: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 86: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 87: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 88: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 89: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 90: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 91: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 92: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 93: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 94: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 95: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 96: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 97: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 98: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 99: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 100: exonode.v1.RetireKindResponse
+	nil,                                 // 101: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 102: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 103: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 104: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 105: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 106: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	100, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	101, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -8914,7 +9034,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	104, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	105, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -8928,17 +9048,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	104, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	104, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	104, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	104, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	105, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	105, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	105, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	105, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	105, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	106, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -8946,132 +9066,136 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	76,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	104, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	77,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	75,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	105, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	74,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	55,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	71,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	57,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	56,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	54,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	101, // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	72,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
-	73,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	77,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	105, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	78,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	76,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	106, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	75,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	56,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
+	72,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	58,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	57,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	55,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	102, // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	73,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	74,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
 	52,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
 	51,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
 	50,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
 	44,  // 62: exonode.v1.StatusResponse.upkeep:type_name -> exonode.v1.Upkeep
-	104, // 63: exonode.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	105, // 63: exonode.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
 	48,  // 64: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
 	49,  // 65: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
 	46,  // 66: exonode.v1.Upkeep.enforcement:type_name -> exonode.v1.Enforcement
 	45,  // 67: exonode.v1.Upkeep.keeping:type_name -> exonode.v1.KeepingProblem
 	47,  // 68: exonode.v1.Enforcement.gaps:type_name -> exonode.v1.PolicyGap
-	104, // 69: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
-	104, // 70: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
-	104, // 71: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
-	104, // 72: exonode.v1.Undelivered.accepted:type_name -> google.protobuf.Timestamp
-	104, // 73: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
-	105, // 74: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	105, // 75: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	53,  // 76: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
-	104, // 77: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
-	104, // 78: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	104, // 79: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	105, // 80: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	104, // 81: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	104, // 82: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	76,  // 83: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	104, // 84: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	104, // 85: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	104, // 86: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	105, // 87: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	63,  // 88: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	62,  // 89: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	58,  // 90: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	59,  // 91: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	104, // 92: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	60,  // 93: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	61,  // 94: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	64,  // 95: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	64,  // 96: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	64,  // 97: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	65,  // 98: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	66,  // 99: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	70,  // 100: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	69,  // 101: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 102: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	69,  // 103: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	105, // 104: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	104, // 105: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	102, // 106: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	103, // 107: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 108: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	105, // 109: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	57,  // 110: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	105, // 111: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	78,  // 112: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	77,  // 113: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	57,  // 114: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	93,  // 115: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	93,  // 116: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 117: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 118: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 119: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 120: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 121: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 122: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 123: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 124: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 125: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 126: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 127: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 128: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 129: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 130: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	79,  // 131: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	81,  // 132: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	83,  // 133: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	85,  // 134: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	87,  // 135: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	89,  // 136: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	91,  // 137: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	67,  // 138: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	94,  // 139: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	96,  // 140: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	98,  // 141: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 142: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 143: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 144: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 145: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 146: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 147: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 148: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 149: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 150: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 151: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 152: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 153: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 154: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	80,  // 155: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	82,  // 156: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	84,  // 157: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	86,  // 158: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	88,  // 159: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	90,  // 160: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	92,  // 161: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	68,  // 162: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	95,  // 163: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	97,  // 164: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	99,  // 165: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	142, // [142:166] is the sub-list for method output_type
-	118, // [118:142] is the sub-list for method input_type
-	118, // [118:118] is the sub-list for extension type_name
-	118, // [118:118] is the sub-list for extension extendee
-	0,   // [0:118] is the sub-list for field type_name
+	105, // 69: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
+	105, // 70: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
+	105, // 71: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
+	105, // 72: exonode.v1.Undelivered.accepted:type_name -> google.protobuf.Timestamp
+	105, // 73: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
+	106, // 74: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	106, // 75: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	54,  // 76: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
+	105, // 77: exonode.v1.Backup.reaches_back_to:type_name -> google.protobuf.Timestamp
+	105, // 78: exonode.v1.Backup.verified:type_name -> google.protobuf.Timestamp
+	53,  // 79: exonode.v1.Backup.loss:type_name -> exonode.v1.BackupLoss
+	105, // 80: exonode.v1.BackupLoss.last_seen:type_name -> google.protobuf.Timestamp
+	105, // 81: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
+	105, // 82: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	105, // 83: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	106, // 84: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	105, // 85: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	105, // 86: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	77,  // 87: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	105, // 88: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	105, // 89: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	105, // 90: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	106, // 91: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	64,  // 92: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	63,  // 93: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	59,  // 94: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	60,  // 95: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	105, // 96: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	61,  // 97: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	62,  // 98: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	65,  // 99: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	65,  // 100: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	65,  // 101: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	66,  // 102: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	67,  // 103: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	71,  // 104: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	70,  // 105: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 106: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	70,  // 107: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	106, // 108: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	105, // 109: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	103, // 110: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	104, // 111: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 112: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	106, // 113: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	58,  // 114: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	106, // 115: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	79,  // 116: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	78,  // 117: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	58,  // 118: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	94,  // 119: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	94,  // 120: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 121: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 122: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 123: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 124: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 125: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 126: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 127: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 128: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 129: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 130: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 131: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 132: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 133: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 134: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	80,  // 135: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	82,  // 136: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	84,  // 137: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	86,  // 138: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	88,  // 139: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	90,  // 140: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	92,  // 141: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	68,  // 142: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	95,  // 143: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	97,  // 144: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	99,  // 145: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 146: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 147: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 148: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 149: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 150: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 151: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 152: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 153: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 154: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 155: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 156: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 157: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 158: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	81,  // 159: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	83,  // 160: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	85,  // 161: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	87,  // 162: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	89,  // 163: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	91,  // 164: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	93,  // 165: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	69,  // 166: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	96,  // 167: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	98,  // 168: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	100, // 169: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	146, // [146:170] is the sub-list for method output_type
+	122, // [122:146] is the sub-list for method input_type
+	122, // [122:122] is the sub-list for extension type_name
+	122, // [122:122] is the sub-list for extension extendee
+	0,   // [0:122] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -9094,7 +9218,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   99,
+			NumMessages:   100,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -97,7 +97,7 @@ func (r report) outlook(e Erasure, now time.Time) erasurereport.Backups {
 		return erasurereport.Backups{Obstacle: erasurereport.BackupsByHand}
 	case r.saysNothing():
 		return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedUpgrade}
-	case r.Findings.Damage != "":
+	case r.Findings.Damage != "" || r.failure() != "":
 		return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedRepair}
 	}
 	// The writer may have begun a series since its report. That one is gone within the period.

@@ -2,7 +2,6 @@ package backupreports
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -21,18 +20,29 @@ func (known Record) noteDeletion(r api.BackupReport, now time.Time) (Record, err
 	}
 	concerned := []report{known[""]}
 	if r.Location != "" {
-		concerned = slices.DeleteFunc(known.at(r.Location), func(r report) bool { return !r.Ended })
-	}
-	if len(concerned) == 0 {
-		return nil, &api.Error{
-			Code: api.NotFound, Message: fmt.Sprintf("%q is not the location of a backup that has been unfollowed", r.Location),
-			Hint: "run `exonode backup unfollow` first; for single backups, name no location",
-		}
+		concerned = known.at(r.Location)
 	}
 	news := Record{}
 	for _, one := range concerned {
-		one.Deleted = max(one.Deleted, before.UnixNano())
+		switch {
+		case r.Location == "" || one.Ended:
+			one.Deleted = max(one.Deleted, before.UnixNano())
+		case known.successor(one, now) != "":
+			one.Deleted = max(one.Deleted, before.UnixNano())
+			one.Ended = true
+			one.Serial = known.nextSerial()
+		case len(one.openLosses(now)) > 0:
+			one.Accepted = one.Serial
+		default:
+			continue
+		}
 		news[one.Location] = one
+	}
+	if len(news) == 0 {
+		return nil, &api.Error{
+			Code: api.NotFound, Message: fmt.Sprintf("%q is not the location of a backup that has been unfollowed, or that has lost a series", r.Location),
+			Hint: "run `exonode backup unfollow` first; for single backups, name no location",
+		}
 	}
 	return news, nil
 }

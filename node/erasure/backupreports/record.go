@@ -11,7 +11,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // maxLocations limits the record. Beyond it, the location with the oldest report is forgotten.
@@ -36,6 +35,15 @@ type report struct {
 	Deleted int64 `json:"deleted,omitempty"`
 	// Replicated is the time of the last report that the store replicates the location, in Unix nanoseconds, or 0.
 	Replicated int64 `json:"replicated,omitempty"`
+	// Checks has the last verification for each name.
+	Checks checks `json:"checks,omitempty"`
+	// Lost has the series that have vanished. Accepted is the Serial up to which an operator has accepted that.
+	Lost     []lostSeries `json:"lost,omitempty"`
+	Accepted uint64       `json:"accepted,omitempty"`
+	// Confirmed is the Serial of the last piped backup that is known to be stored. Stored is the last backup before a
+	// piped one that counts.
+	Confirmed uint64  `json:"confirmed,omitempty"`
+	Stored    *report `json:"stored,omitempty"`
 }
 
 func (r report) path() string { return cmp.Or(r.Path, r.Location) }
@@ -81,6 +89,9 @@ func newer(a, b report) report {
 	a.Overtaken = joinSizes(a.Overtaken, b.Overtaken)
 	a.Deleted = max(a.Deleted, b.Deleted)
 	a.Replicated = max(a.Replicated, b.Replicated)
+	a.Checks = a.Checks.merge(b.Checks)
+	a.Accepted = max(a.Accepted, b.Accepted)
+	a.Confirmed = max(a.Confirmed, b.Confirmed)
 	return a
 }
 
@@ -116,6 +127,10 @@ func Merge(a, b Record) Record {
 
 // Note returns what to merge into the record for a report. The warning is for the writer.
 func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warning string, _ error) {
+	if r.Confirms {
+		news, err := known.confirm(now)
+		return news, "", err
+	}
 	if r.Ended && !r.DeletedBefore.IsZero() {
 		news, err := known.noteDeletion(r, now)
 		return news, "", err
@@ -135,21 +150,31 @@ func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warnin
 			Hint: "write the location as `exonode status` shows it",
 		}
 	}
-	var serial uint64
-	for _, earlier := range known {
-		serial = max(serial, earlier.Serial)
-	}
 	news = Record{}
 	for _, next := range changed {
-		next.Serial = serial + 1
+		next.Serial = known.nextSerial()
 		next.At = now.UnixNano()
 		next.Ended = r.Ended
 		if r.Findings != nil && r.Findings.Replicated {
 			next.Replicated = next.At
 		}
+		if earlier := known[next.Location]; !r.Ended {
+			next.Checks = next.checksAfter(earlier, now)
+			next.Lost = next.lostAfter(earlier, now)
+			next.Stored = next.storedAfter(earlier)
+			maps.Copy(news, known.copiedBack(next, now))
+		}
 		news[next.Location] = next
 	}
 	return news, warning, nil
+}
+
+func (known Record) nextSerial() uint64 {
+	var serial uint64
+	for _, r := range known {
+		serial = max(serial, r.Serial)
+	}
+	return serial + 1
 }
 
 // Last returns the time of the last report, or zero. No backup that was reported has a later entry.
@@ -160,38 +185,6 @@ func (known Record) Last() (last time.Time) {
 		}
 	}
 	return last
-}
-
-// Status returns the backups of a chain, newest first. One from another epoch may have another history, so it is
-// listed only if it should follow the chain, and without its entries.
-func (known Record) Status(epoch uint64, now time.Time) (list []nodeapi.Backup) {
-	for _, r := range known {
-		if r.Ended || r.isDeleted(r.At) || r.Epoch != epoch && r.Location == "" {
-			continue
-		}
-		b := nodeapi.Backup{
-			Location:  r.path(),
-			Age:       r.age(now),
-			Every:     seconds(r.EverySeconds),
-			Problem:   r.Problem,
-			Ephemeral: r.Ephemeral,
-		}
-		if r.Findings != nil {
-			b.Findings = new(*r.Findings)
-			b.Findings.Series = slices.Clone(r.series())
-			for i, s := range r.series() {
-				b.Findings.Series[i].Overdue = r.overdue(s, now)
-			}
-		}
-		if r.Epoch == epoch {
-			b.Entries = r.Entries
-		}
-		list = append(list, b)
-	}
-	slices.SortFunc(list, func(a, b nodeapi.Backup) int {
-		return cmp.Or(cmp.Compare(a.Age, b.Age), cmp.Compare(a.Location, b.Location))
-	})
-	return list
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

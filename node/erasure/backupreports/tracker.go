@@ -33,11 +33,22 @@ func (t *Tracker) Note(ctx context.Context, r api.BackupReport, overtaken bool) 
 	if overtaken {
 		news.Overtake()
 	}
+	return warning, t.share(ctx, news)
+}
+
+// NoteVerification is like Note, for the result of a verification.
+func (t *Tracker) NoteVerification(ctx context.Context, v api.BackupVerification) (confirmed time.Time, _ error) {
+	t.Sync(ctx)
+	news, confirmed := t.Get().NoteVerification(v, t.now())
+	return confirmed, t.share(ctx, news)
+}
+
+func (t *Tracker) share(ctx context.Context, news Record) error {
 	if _, err := t.Keep(news); err != nil {
-		return "", fmt.Errorf("save the report of a backup: %w", err)
+		return fmt.Errorf("save the report of a backup: %w", err)
 	}
 	t.Sync(ctx)
-	return warning, nil
+	return nil
 }
 
 // Promise returns the date for an erasure, and remembers it.

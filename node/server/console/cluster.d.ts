@@ -32,7 +32,15 @@ type Status = {
 	head?: { size?: string; chainId?: string; epoch?: string };
 	members?: Member[];
 	checkpoint?: { finalSize?: string; finalAt?: string; cosigned?: number; witnessedSize?: string };
-	backups?: { age: string; entries?: string; damage?: string }[];
+	backups?: {
+		age: string;
+		location?: string;
+		entries?: string;
+		damage?: string;
+		reachesBackTo?: string;
+		verified?: string;
+		unconfirmed?: boolean;
+	}[];
 	busiestWorkspaces?: { workspace: string; events: string }[];
 	recoveries?: { sequence: string; backTo: string }[];
 };

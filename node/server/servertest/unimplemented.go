@@ -136,6 +136,11 @@ func (*Node) RefillArchive(context.Context, nodeapi.Caller, api.Refill) (api.Ref
 // AdviseBackup implements nodeapi.BackupAdviser. It forgets the report.
 func (*Node) AdviseBackup(context.Context, api.BackupReport) (string, error) { return "", nil }
 
+// AdviseVerification implements nodeapi.BackupAdviser. It forgets the result.
+func (*Node) AdviseVerification(context.Context, api.BackupVerification) (time.Time, error) {
+	return time.Time{}, nil
+}
+
 // NoteUndelivered implements nodeapi.Upkeeper. It forgets the refusal.
 func (*Node) NoteUndelivered(undelivered.Refusal) {}
 

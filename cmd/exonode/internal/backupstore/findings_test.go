@@ -14,7 +14,7 @@ import (
 )
 
 func TestLostBeginningIsReplacedInOneRound(t *testing.T) {
-	for _, pattern := range []string{"series-*", "*/data/*/*0-*", "*/index/*/*0.json", "*/data/*/*2-*", "*/index/*/*2.json", "*Z-*"} {
+	for _, pattern := range []string{"series-*", "*/data/*/*0-*", "*/index/*/*0.json", "*/data/*/*2-*", "*/index/*/*2.json"} {
 		inWorld(t, func(w *world) {
 			w.keep = 0
 			w.start()

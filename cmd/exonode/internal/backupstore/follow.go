@@ -43,6 +43,8 @@ type Follower struct {
 	damaged map[string]error
 	// locked has the end of the longest lock that each series has shown, by ID.
 	locked map[string]time.Time
+	// results is what verifiers had left in the store at the last round.
+	results results
 	// intact is set if the last round has reached a node, and found the current series intact. working is set if it has succeeded.
 	intact, working bool
 	// upToDate is when the last round began that added all entries. failedParts counts the attempts since then.
@@ -171,6 +173,7 @@ func (f *Follower) round(ctx context.Context) (_ Series, err error) {
 	if err := f.checkStaysEncrypted(); err != nil {
 		return Series{}, err
 	}
+	f.results = readResults(ctx, f.Store)
 	src, err := f.Open(ctx, f.survey.epochs())
 	if err != nil {
 		return Series{}, err

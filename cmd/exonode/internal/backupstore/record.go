@@ -23,13 +23,20 @@ func digestLine(text []byte) []byte { return fmt.Appendf(nil, "%x\n", sha256.Sum
 
 // createRecord never replaces a record.
 func createRecord(ctx context.Context, store bucket.Store, name string, v any) error {
+	text, err := encodeRecord(name, v)
+	if err != nil {
+		return err
+	}
+	return store.Create(ctx, name, bytes.NewReader(text), int64(len(text)))
+}
+
+func encodeRecord(name string, v any) ([]byte, error) {
 	object, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encode %s: %w", name, err)
+		return nil, fmt.Errorf("encode %s: %w", name, err)
 	}
 	text := fmt.Appendf(nil, "%s%s\n", recordFormat, object)
-	text = append(text, digestLine(text)...)
-	return store.Create(ctx, name, bytes.NewReader(text), int64(len(text)))
+	return append(text, digestLine(text)...), nil
 }
 
 func readRecord(ctx context.Context, store bucket.Store, name string, v any) error {

@@ -71,7 +71,11 @@ func (f *Follower) findings(src *Source, damage string) *api.BackupFindings {
 		}
 	}
 	for i := range s.series {
-		found.Series = append(found.Series, s.describe(i, found.Obstacle == ""))
+		described := s.describe(i, found.Obstacle == "")
+		result := f.results[described.ID]
+		described.Checked = result.Time
+		described.Failure = result.Failure
+		found.Series = append(found.Series, described)
 	}
 	found.Series = shorten(found.Series)
 	return found
@@ -83,6 +87,10 @@ func (s *situation) describe(i int, dated bool) api.BackupSeries {
 	described := api.BackupSeries{ID: x.ID, Epoch: x.Epoch, Base: x.Base.Size}
 	if x.damage == nil && !x.unindexed {
 		described.Entries = x.last.End.Size
+	}
+	described.Damaged = x.damage != nil || x.faulty
+	if x.parts > 0 || described.Damaged {
+		described.Began = x.since().UTC()
 	}
 	if s.keep == 0 {
 		return described

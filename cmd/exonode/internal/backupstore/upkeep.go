@@ -42,6 +42,8 @@ type upkeep struct {
 	// zero, or else a writer that restarts each day would never check them.
 	listed    string
 	nextCheck time.Time
+	// rechecked is the time of the last failed verification after which the series has proved to be intact.
+	rechecked time.Time
 	// passes and deletions pause after failures.
 	passes, deletions backoff
 	// next is the earliest time at which a pass has work.
@@ -172,6 +174,9 @@ func (u *upkeep) verdict(s *Series, result error) (intact bool, _ error) {
 
 // check lists the files of a series that is new to this process. At the start and then daily, it also probes them.
 func (u *upkeep) check(ctx context.Context, s *Series, today time.Time) error {
+	if err := u.recheck(ctx, s); err != nil {
+		return err
+	}
 	daily := u.reached(u.nextCheck)
 	if !daily && u.listed == s.ID {
 		return nil

@@ -2,7 +2,7 @@
 
 import { keepToken } from "./device.js";
 import { h, patch, prose, visible } from "./dom.js";
-import { ago, list, number, plural, sentence, short, time } from "./format.js";
+import { ago, duration, list, number, plural, sentence, short, time } from "./format.js";
 import { removeKey } from "./keys.js";
 import { clearAddress, clearStorage } from "./owner.js";
 import { askForToken, check, limited, nodeName, roles, session, signOut } from "./session.js";
@@ -19,6 +19,29 @@ export function setCount(view, n, meaning) {
 	patch(link, link.firstChild, n > 0 && h("span", { class: "count" }, n, h("span", { class: "unseen" }, ` ${meaning}`)));
 }
 
+/** Describes the newest usable backup, or else the newest of all. Its tooltip has a line for each location. */
+function backups() {
+	const all = session.status?.backups ?? [];
+	const size = Number(session.status?.head?.size);
+	/** @param {(typeof all)[number]} b */
+	const facts = (b) => {
+		const made = ago(new Date(Date.now() - 1000 * Number.parseFloat(b.age)).toISOString());
+		if (b.damage) return "the backup can't be restored";
+		if (b.unconfirmed) return `backup unconfirmed: sent to a pipe ${made}`;
+		return [
+			`backed up ${made}`,
+			b.entries && `${plural(Math.max(0, size - Number(b.entries)), "entry")} since`,
+			b.reachesBackTo && `reaches back ${duration(Date.now() - Date.parse(b.reachesBackTo))}`,
+			b.verified ? `verified ${ago(b.verified)}` : "never verified",
+		]
+			.filter(Boolean)
+			.join(", ");
+	};
+	const shown = all.find((b) => !b.damage && !b.unconfirmed) ?? all[0];
+	const title = all.map((b) => `${visible(b.location ?? "single backups")}: ${facts(b)}`).join("\n");
+	return shown && h("span", { class: "far", title }, facts(shown));
+}
+
 /** Draws the frame for the current state of the session. */
 export function drawFrame() {
 	const { state, me, status, token } = session;
@@ -33,7 +56,6 @@ export function drawFrame() {
 			],
 	);
 	const final = status?.checkpoint;
-	const backup = status?.backups?.find((b) => !b.damage);
 	const connected = session.late
 		? `${node} doesn't answer`
 		: session.leaderless
@@ -58,13 +80,7 @@ export function drawFrame() {
 					null,
 					final?.finalAt ? `final up to ${number(Number(final.finalSize) - 1)}, ${ago(final.finalAt)}` : "nothing is final yet",
 				),
-				backup &&
-					h(
-						"span",
-						{ class: "far" },
-						`backed up ${ago(new Date(Date.now() - 1000 * Number.parseFloat(backup.age)).toISOString())}`,
-						backup.entries && `, ${plural(Math.max(0, Number(status.head?.size) - Number(backup.entries)), "entry")} since`,
-					),
+				backups(),
 				h("span", { class: "far chain", title: status.head?.chainId }, `chain ${short(status.head?.chainId ?? "")}`),
 			],
 	);

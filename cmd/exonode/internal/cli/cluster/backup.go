@@ -54,11 +54,14 @@ doesn't replace it.
 
 A cluster without a quorum can't make a checkpoint final. If there is no final checkpoint
 within --timeout, the command backs up the entries that the node has, and exits with
-status 4.`,
+status 4.
+
+The command can't tell whether the other end of a pipe has stored the backup. So the status
+counts it only after "exonode backup confirm", or once you have verified it.`,
 		Example: `  exonode backup --out full.backup
   exonode backup --series /backup/exonode
   exonode backup --series s3://acme-backups/exonode
-  exonode backup --after full.backup --out - | gzip > monday.backup.gz`,
+  exonode backup --after full.backup --out - | gzip > monday.backup.gz && exonode backup confirm`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkLocations(out, after, series); err != nil {
@@ -104,9 +107,7 @@ status 4.`,
 			if err := b.run(ctx, out, series != ""); err != nil {
 				return err
 			}
-			reportBackup(cmd.Context(), a, node, api.BackupReport{
-				Entries: b.end.Size, Epoch: max(b.epoch, b.start.Epoch), AgeSeconds: time.Since(began).Seconds(), Ephemeral: b.ephemeral,
-			})
+			reportBackup(cmd.Context(), a, node, b.report(out, after, series, time.Since(began)))
 			return nil
 		},
 	}
@@ -115,7 +116,7 @@ status 4.`,
 	flags.StringVar(&out, "out", "", "output `file`, s3://BUCKET/NAME, or - for standard output")
 	flags.StringVar(&after, "after", "", "write only the entries that are newer than this earlier backup `file`")
 	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing, or s3://BUCKET/PREFIX")
-	cmd.AddCommand(backupFollowCommand(a), backupUnfollowCommand(a), backupDeletedCommand(a), backupVerifyCommand(a))
+	cmd.AddCommand(backupFollowCommand(a), backupUnfollowCommand(a), backupDeletedCommand(a), backupConfirmCommand(a), backupVerifyCommand(a))
 	return cmd
 }
 
@@ -142,6 +143,8 @@ type backingUp struct {
 	lastLoss, epoch uint64
 	// ephemeral says where the backup is, if that won't outlast a restart. It is from hostinfo.Ephemeral.
 	ephemeral string
+	// written is the beginning of the file.
+	written fileStart
 }
 
 // findStart sets the start to the end of a series or an earlier backup, if there is one.
@@ -321,7 +324,7 @@ func (b *backingUp) Grow(ctx context.Context) (chain.Head, chain.Hash, error) {
 
 // write verifies the entries and writes them.
 func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
-	if b.out, err = backup.NewWriter(w, b.start); err != nil {
+	if b.out, err = backup.NewWriter(io.MultiWriter(w, &b.written), b.start); err != nil {
 		return err
 	}
 	if err := b.out.Section(b.end.Size, b.note); err != nil {

@@ -19,7 +19,8 @@ func backupDeletedCommand(a *cli.App) *cobra.Command {
 		Short: "Report that you have deleted backups",
 		Long: `Tell the cluster that you have deleted all single backups, with their copies. Until then, an
 erasure can't say when the backups will have lost its payloads. With a location, it reports that
-a backup which you have unfollowed is deleted.
+a backup which you have unfollowed is deleted. It also accepts the loss of the series that have
+gone missing there, so that the status stops reporting it.
 
 The command deletes nothing, and the cluster can't check your report. You need the auditor role,
 without a scope.`,
@@ -41,7 +42,7 @@ without a scope.`,
 		which := "single backups"
 		if len(args) > 0 {
 			report.Location = locationName(args[0])
-			which = "backups in " + report.Location
+			which = "unfollowed or missing backups in " + report.Location
 		}
 		which += " from before " + report.DeletedBefore.UTC().Format(time.RFC3339)
 		if err := a.Confirm(yes, "Erased people will be told so. Are all %s deleted?", which); err != nil {

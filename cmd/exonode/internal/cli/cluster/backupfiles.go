@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain/backup"
+	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/atomicfile"
@@ -57,7 +58,7 @@ func partPath(series string, from uint64) (string, error) {
 // lockSeries creates a series' directory, and keeps other backups out of it. It removes the unfinished
 // files of backups that were killed.
 func lockSeries(dir string) (unlock func() error, err error) {
-	if err = outfile.MakeSecretDir(dir, "LOCK", "*"+partSuffix, "*Z-*/", ".exonode/"); err == nil {
+	if err = outfile.MakeSecretDir(dir, "LOCK", backupstore.ResultsName, "*"+partSuffix, "*Z-*/", ".exonode/"); err == nil {
 		unlock, err = atomicfile.Lock(filepath.Join(dir, "LOCK"))
 	}
 	if errors.Is(err, atomicfile.ErrLocked) {
@@ -88,6 +89,17 @@ type backupInput struct {
 	// piped is set if one of the files is a pipe that wasn't copied.
 	piped  bool
 	copies []*outfile.ScratchFile
+	// series is set once a following backup has been found.
+	series *foundSeries
+	// start is the beginning of the last file that was opened. bad is set if an entry has proved to be invalid.
+	start *fileStart
+	bad   error
+}
+
+// foundSeries is a series of a following backup.
+type foundSeries struct {
+	store        bucket.Store
+	location, id string
 }
 
 // open finds the files and reads them. The caller closes the input.
@@ -151,7 +163,7 @@ func (in *backupInput) find(ctx context.Context, a *cli.App, args []string) erro
 		case err == nil && info.IsDir():
 			var parts []backup.File
 			if parts, err = partsIn(ctx, arg); err == nil && len(parts) == 0 {
-				err = errors.New(arg + " contains no file whose name ends with " + partSuffix)
+				err = noBackupError{errors.New(arg + " contains no file whose name ends with " + partSuffix)}
 			}
 			if err := backup.Sort(ctx, parts); err != nil {
 				return err

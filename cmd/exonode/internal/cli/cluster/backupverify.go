@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"math"
 
@@ -39,14 +40,22 @@ how many entries the chain had gained in between.
 
 The command verifies a pipe as it arrives. A payload then counts as redacted or expired
 only if its own file lacks it. With --trust, the command reads the backup several times,
-so it first copies a pipe to a temporary file.`,
+so it first copies a pipe to a temporary file.
+
+"exonode status" shows when a backup was last verified, and warns of damage. If you have
+set --addr or a token, the command tells the cluster, which needs the auditor role. In the
+location of "exonode backup follow", it also leaves a file VERIFIED, if it may write there.
+The writer passes that on, and replaces a damaged series.`,
 		Example: `  exonode backup verify /backup/exonode
   exonode backup verify full.backup monday.backup --trust trust.txt`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := &backupInput{followedFlags: followed, once: policy == "", onlyVerifies: true}
 			defer in.close()
-			_, v, err := verifyBackup(cmd.Context(), a, in, args, policy, nil)
+			s, v, err := verifyBackup(cmd.Context(), a, in, args, policy, nil)
+			if result, conclusive := in.result(cmd.Context(), args, s, err); conclusive {
+				reportVerification(cmd, a, in.series, result)
+			}
 			if err != nil {
 				return err
 			}
@@ -65,6 +74,7 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 	if err := in.find(ctx, a, args); err != nil {
 		return nil, nil, err
 	}
+	in.noteStarts()
 	name := cli.FileName(args[len(args)-1])
 	if len(args) > 1 {
 		name = cli.FileName(args[0]) + " to " + name
@@ -82,8 +92,8 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 		return nil, nil, read.err
 	}
 	if s.From > 0 {
-		return nil, nil, cli.Failf(cli.CodeSeries, "pass all parts of the series, in order",
-			"entries 0 to %d are missing before %s", s.From-1, cli.FileName(args[0]))
+		missing := fmt.Errorf("entries 0 to %d are missing before %s", s.From-1, cli.FileName(args[0]))
+		return nil, nil, cli.Failf(cli.CodeSeries, "pass all parts of the series, in order", "%w", missingStartError{missing})
 	}
 	policy, _, err := (&cli.TrustFlags{Policy: policyFile}).Read(a)
 	if err != nil {
@@ -99,6 +109,9 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 	}
 	if !in.piped {
 		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}, Each: each, History: history})
+	}
+	if v.IsBad() { // whatever the trust file says
+		in.bad = fmt.Errorf("%s has an invalid entry", name)
 	}
 	if v.OK && policy != nil {
 		f, err := a.FollowCopy(ctx, history, policy)
@@ -117,6 +130,9 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 	}
 	return nil, nil, cli.ErrSilent
 }
+
+// missingStartError means that a backup lacks its first file.
+type missingStartError struct{ error }
 
 // backupScan is a chain.Source for a backup that can be read only once. Records sets series and head, or err.
 type backupScan struct {

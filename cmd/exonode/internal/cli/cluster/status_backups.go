@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -20,6 +22,15 @@ type reportedBackup struct {
 	// Damage says why the newest series can't be restored.
 	Damage string           `json:"damage,omitempty"`
 	Series []reportedSeries `json:"series,omitempty"`
+	// The message Backup in exonode.proto explains these fields. Verified is null for never.
+	ReachesBackTo time.Time  `json:"reaches_back_to,omitzero"`
+	Verified      *time.Time `json:"verified"`
+	Unconfirmed   bool       `json:"unconfirmed,omitempty"`
+	// MissingSeries has the IDs of the series that have vanished.
+	MissingSeries []string `json:"missing_series,omitempty"`
+
+	// now is the time on the node's clock.
+	now time.Time
 }
 
 // reportedSeries is the output for a series. Its message in exonode.proto explains the fields.
@@ -38,6 +49,16 @@ func reportedBackups(s *exonodev1.StatusResponse) (list []reportedBackup) {
 			Every:    b.GetEvery().AsDuration().Seconds(),
 			Problem:  b.GetProblem(),
 			Damage:   b.GetDamage(),
+
+			Unconfirmed:   b.GetUnconfirmed(),
+			MissingSeries: b.GetLoss().GetSeries(),
+			now:           s.GetTime().AsTime(),
+		}
+		if at := b.GetReachesBackTo(); at != nil {
+			v.ReachesBackTo = at.AsTime()
+		}
+		if at := b.GetVerified(); at != nil {
+			v.Verified = new(at.AsTime())
 		}
 		for _, s := range b.GetSeries() {
 			series := reportedSeries{ID: s.GetId(), Stays: s.GetStays(), Overdue: s.GetOverdue()}
@@ -54,20 +75,55 @@ func reportedBackups(s *exonodev1.StatusResponse) (list []reportedBackup) {
 	return list
 }
 
-// printBackups leaves the details of a problem to the list of problems.
+// printBackups prints one line per location. It leaves the details of a problem to the list of problems.
 func (v *clusterView) printBackups(p *cli.Page) {
+	counts := func(b reportedBackup) bool { return b.Location == "" && !b.Unconfirmed }
+	piped := slices.ContainsFunc(v.Backups, func(b reportedBackup) bool { return b.Unconfirmed })
 	for _, b := range v.Backups {
-		if b.Damage != "" {
-			p.Printf("backup   can't be restored")
-		} else {
-			p.Printf("backup   %s old", policyfile.FormatDuration(time.Duration(b.Age)*time.Second))
+		switch {
+		case b.Unconfirmed && slices.ContainsFunc(v.Backups, counts):
+		case piped && counts(b):
+			p.Printf("backup   %s; a newer one went to a pipe, and is unconfirmed\n", b.facts())
+		default:
+			p.Printf("backup   %s\n", b.facts())
 		}
-		if b.Since != nil {
-			p.Printf(", %s since", plural.Of(*b.Since, "entry"))
-		}
-		if b.Location != "" {
-			p.Printf(", in %s", cli.Visible(b.Location))
-		}
-		p.Printf("\n")
 	}
+}
+
+func (b *reportedBackup) facts() string {
+	age := policyfile.FormatDuration(time.Duration(b.Age) * time.Second)
+	facts := []string{age + " old"}
+	switch {
+	case b.Damage != "":
+		facts = []string{"can't be restored"}
+	case b.Unconfirmed:
+		return "unconfirmed: sent to a pipe " + age + " ago, never verified"
+	}
+	if b.Since != nil {
+		facts = append(facts, plural.Of(*b.Since, "entry")+" since")
+	}
+	if !b.ReachesBackTo.IsZero() && b.Damage == "" {
+		facts = append(facts, "reaches back "+roughly(b.now.Sub(b.ReachesBackTo)))
+	}
+	switch {
+	case b.Damage != "":
+	case b.Verified == nil:
+		facts = append(facts, "never verified")
+	default:
+		facts = append(facts, "verified "+roughly(b.now.Sub(*b.Verified))+" ago")
+	}
+	if b.Location != "" {
+		facts = append(facts, "in "+cli.Visible(b.Location))
+	}
+	return strings.Join(facts, ", ")
+}
+
+// roughly rounds a period down to its largest unit.
+func roughly(d time.Duration) string {
+	for _, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
+		if d >= unit {
+			return policyfile.FormatDuration(d.Truncate(unit))
+		}
+	}
+	return "0s"
 }

@@ -1,0 +1,41 @@
+package backupreports
+
+import (
+	"time"
+
+	"github.com/exonode/exonode/api"
+)
+
+// A program can't tell whether the other end of its pipe has stored anything. So the status doesn't count a piped backup
+// until it is verified or confirmed. Erasures count it at once, since it may have their payloads.
+
+func (r report) unconfirmed() bool { return r.Unconfirmed && r.Confirmed != r.Serial }
+
+// storedAfter returns the backup that counts while a new report is unconfirmed, or nil.
+func (r report) storedAfter(earlier report) *report {
+	switch {
+	case !r.Unconfirmed || earlier.At == 0:
+		return nil
+	case earlier.unconfirmed():
+		return earlier.Stored
+	}
+	stored := report{BackupReport: earlier.BackupReport, Serial: earlier.Serial, At: earlier.At}
+	stored.Unconfirmed = false
+	return &stored
+}
+
+// confirmWithin limits the age of a backup that can be confirmed. A job that confirms without a new backup must fail.
+const confirmWithin = 24 * time.Hour
+
+// confirm returns what to merge into the record for a report with Confirms.
+func (known Record) confirm(now time.Time) (Record, error) {
+	r := known[""]
+	if r.At == 0 || now.Sub(time.Unix(0, r.At)) > confirmWithin {
+		return nil, &api.Error{
+			Code: api.NotFound, Message: "no single backup was reported in the last 24 hours",
+			Hint: "make a new backup, or check an older one with `exonode backup verify`",
+		}
+	}
+	r.Confirmed = r.Serial
+	return Record{"": r}, nil
+}
