@@ -102,6 +102,7 @@ var markedArguments = map[string][]string{
 // unmarkedCommands lists, by reason, the other commands that call a node. The search of the routes covers their calls.
 var unmarkedCommands = map[string][]string{
 	"it only sends events":                     {"bench", "chaos run", "relay"},
+	"it only sends the result for its files":   {"backup verify"},
 	"it retries until it is stopped":           {"backup follow"},
 	"it needs the cluster's secret":            {"cluster join", "cluster rotate-secret"},
 	"it needs a sign-in provider":              {"login", "logout"},

@@ -24,7 +24,7 @@ const proxyScripts = "testdata/proxy"
 // localCommands lists, by reason, the commands that never call a node's API at an address that the user gives.
 var localCommands = map[string][]string{
 	"it works on files": {
-		"audit code", "audit verify", "backup verify", "cluster authority", "cluster recover", "cluster rotate-authority",
+		"audit code", "audit verify", "cluster authority", "cluster recover", "cluster rotate-authority",
 		"evidence verify", "init", "key new", "mapping list", "mapping show",
 		"policy check", "policy new", "policy schema", "receipt verify", "reset", "restore", "trust forget", "version",
 	},

@@ -35,7 +35,7 @@ var notInWaitingScript = map[string][]string{
 		"request show", "request watch", "review list", "status", "tail", "token list", "trust export", "trust follow", "ui", "verify",
 	},
 	"no policy can make it wait": {
-		"backup confirm", "backup deleted", "backup unfollow", "cluster log-level", "cluster refill-archive", "cluster scrub", "cluster take-archive",
+		"backup confirm", "backup deleted", "backup unfollow", "backup verify", "cluster log-level", "cluster refill-archive", "cluster scrub", "cluster take-archive",
 		"cluster transfer", "debug", "key register", "key revoke", "key vouch", "login", "logout", "principal restore",
 		"principal suspend", "request approve", "request reject", "request withdraw", "review close",
 	},
