@@ -168,7 +168,7 @@ var matrix = map[string]string{
 
 // unrestricted lists the calls that require an unrestricted role. For the others, a role in one
 // workspace is enough to pass authorization, and each entry or change is checked.
-var unrestricted = []string{"/activity", "GET /v1/hooks", "GetPurge", "/backup", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Promote", "Scrub", "RefillArchive", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "PlaceHold", "ReleaseHold", "ResumeExpiry", "RecordLoss", "LockOut", "POST /v1/erasures", "GET /v1/erasures", "/erasure-preview"}
+var unrestricted = []string{"/activity", "GET /v1/hooks", "GetPurge", "/backup", "/backup/verification", "/debug", "/log-level", "/node-key", "/secret", "/lab/actions", "/lab/probes", "Remove", "Leave", "RotateLogKey", "Transfer", "Promote", "Scrub", "RefillArchive", "RegisterKind", "RetireKind", "/tile/", "Redact", "AddHold", "PlaceHold", "ReleaseHold", "ResumeExpiry", "RecordLoss", "LockOut", "POST /v1/erasures", "GET /v1/erasures", "/erasure-preview"}
 
 // acting lists the calls that a principal may make while it is suspended from everything. They
 // change something, and the node decides which changes are still allowed, or they tell the

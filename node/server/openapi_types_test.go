@@ -38,6 +38,7 @@ var bodies = map[string]any{
 	"BackupReport":        api.BackupReport{},
 	"BackupFindings":      api.BackupFindings{},
 	"BackupSeries":        api.BackupSeries{},
+	"BackupVerification":  api.BackupVerification{},
 	"LogLevelRequest":     api.LogLevelRequest{},
 	"NodeKeyRequest":      api.NodeKeyRequest{},
 	"NodeKeyResponse":     api.NodeKeyResponse{},

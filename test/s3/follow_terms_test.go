@@ -71,6 +71,28 @@ func TestLockDecidesTheDate(t *testing.T) {
 	c.says(4, "backup_not_deleted", "status")
 }
 
+func TestFailedVerificationInBucket(t *testing.T) {
+	s := startAcme(t)
+	c := startCluster(t, lab.Config{Nodes: 1})
+	const location = "s3://" + acme + "/backups"
+	w := c.follow(location, "--every", "1s")
+	first := c.awaitBackup("").Backups[0].Series[0].ID
+	w.kill()
+	for _, v := range s.Versions(acme) {
+		if strings.Contains(v.Key, "/data/") {
+			v.Data[len(v.Data)/2] ^= 1
+			s.Write(acme, v.Key, v.Data)
+		}
+	}
+	c.says(1, "doesn't match the digest", "backup", "verify", location)
+	c.says(4, "`exonode backup verify` has failed: series "+first, "status")
+
+	t.Log("the writer finds the result, and replaces the series")
+	c.follow(location, "--every", "1s").says("a new series will begin")
+	c.awaitBackup("")
+	c.says(0, "never verified", "status")
+}
+
 func TestDeleteMarkers(t *testing.T) {
 	s := startAcme(t)
 	c := startCluster(t, lab.Config{Nodes: 1})

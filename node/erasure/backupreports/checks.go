@@ -143,7 +143,8 @@ func (r report) checksAfter(earlier report, now time.Time) checks {
 	}
 	for _, s := range r.series() {
 		all = all.relaying(s, now)
-		if s.Damaged {
+		hidden := s.Began.IsZero() && s.Entries == 0 // as behind delete markers
+		if s.Damaged || hidden {
 			all = all.voiding(now, inPlace(s.ID), inCopy(s.ID))
 		}
 	}

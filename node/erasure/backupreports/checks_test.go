@@ -100,6 +100,14 @@ func TestEmptyLocationFailsUntilTheWriterLooks(t *testing.T) {
 	c.wantCheck("the writer's next report", false, "")
 }
 
+func TestHiddenSeriesIsNotVerified(t *testing.T) {
+	c := newCluster(t)
+	c.follows(0, "", dated("a", start))
+	c.verify("a", "", "/backups")
+	c.follows(0, "a/0", api.BackupSeries{ID: "a"}, dated("b", c.now))
+	c.wantCheck("its deletion", false, "")
+}
+
 func TestResultFromTheLocation(t *testing.T) {
 	c := newCluster(t)
 	a := dated("a", start)
