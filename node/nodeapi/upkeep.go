@@ -74,7 +74,7 @@ func upkeepToProto(u *Upkeep) *exonodev1.Upkeep {
 		out.Undelivered = append(out.Undelivered, &exonodev1.Undelivered{
 			Principal: r.Principal, Hook: r.Hook, Reason: string(r.Reason), Slowed: r.Reason.Outcome() == undelivered.Slowed,
 			Events: r.Events, Requests: r.Requests, First: optionalTime(r.First), Last: optionalTime(r.Last), Problem: r.Problem, Remedy: r.Remedy,
-			Accepted: optionalTime(r.Accepted), Ongoing: r.Ongoing > 0 && r.Accepted.IsZero(),
+			Accepted: optionalTime(r.Accepted), Ongoing: r.Ongoing > 0,
 		})
 	}
 	return out

@@ -43,6 +43,7 @@ func (r *Report) Mend(e Evidence) {
 		return
 	}
 	r.Accepted = accepted
+	r.Ongoing = 0
 	r.Remedy = ""
 	r.Problem = fmt.Sprintf("the cluster accepts events from %s again; until %s, it %s %s (%s)",
 		r.sender(), r.Last.UTC().Format(time.RFC3339), r.verb(), r.count(), r.Reason)
