@@ -21,7 +21,7 @@ import (
 // mayBeEmpty has the query parameters that may be empty. None of them tells one customer's entries from another's, and
 // loops over pages send some of them without a value.
 var mayBeEmpty = strings.Fields(`actors at at_least canonical clock complete consistency envelope from id limit of page_token prefix
-	previous_size reverse steps to top utc_offset witnessed`)
+	previous_size reverse rows steps time_zone to top utc_offset witnessed`)
 
 // checkEmptyFilters sends each route each of its query parameters without a value. So a new parameter must either refuse
 // that, or be listed in mayBeEmpty.

@@ -562,6 +562,7 @@ paths:
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
         - {name: reverse, in: query, allowEmptyValue: true, description: Start with the newest entry., schema: {type: boolean}}
         - {name: limit, in: query, allowEmptyValue: true, description: The size of a page. 0 is 100., schema: {type: integer, minimum: 0, maximum: 1000}, example: 20}
+        - {name: rows, in: query, allowEmptyValue: true, description: "Return `columns` and `rows`, and leave `entries` empty.", schema: {type: boolean}}
         - {name: page_token, in: query, description: "The previous page's `next_page_token`. Filters, range and order must stay the same.", schema: {type: string}}
         - {$ref: '#/components/parameters/Consistency'}
         - {$ref: '#/components/parameters/AtLeast'}
@@ -783,7 +784,8 @@ paths:
         - {name: clock, in: query, allowEmptyValue: true, description: "The time to count by: that of the entry, or that at which its event happened.", schema: {type: string, enum: [entry, event], default: entry}}
         - {name: top, in: query, allowEmptyValue: true, description: Also count the matches by kind and by workspace., schema: {type: boolean}}
         - {name: actors, in: query, allowEmptyValue: true, description: "Like `top`, but also count by actor. That reads each match, so it is slower.", schema: {type: boolean}}
-        - {name: utc_offset, in: query, allowEmptyValue: true, description: "The time zone in which days begin, in seconds east of UTC.", schema: {type: integer, minimum: -86400, maximum: 86400}, example: 3600}
+        - {name: time_zone, in: query, allowEmptyValue: true, description: "The time zone in which days begin. Buckets follow its changes to and from summer time.", schema: {type: string}, example: Europe/Berlin}
+        - {name: utc_offset, in: query, allowEmptyValue: true, description: "Without `time_zone`: a fixed zone, in seconds east of UTC.", schema: {type: integer, minimum: -86400, maximum: 86400}, example: 3600}
         - {$ref: '#/components/parameters/Consistency'}
         - {$ref: '#/components/parameters/AtLeast'}
       responses:
@@ -1090,6 +1092,7 @@ paths:
       description: Requires any role without a scope. It changes nothing.
       parameters:
         - {$ref: '#/components/parameters/Canonical'}
+        - {name: at, in: query, allowEmptyValue: true, description: Compare with the policy after this entry., schema: {$ref: '#/components/schemas/Position'}}
         - {$ref: '#/components/parameters/Consistency'}
         - {$ref: '#/components/parameters/AtLeast'}
       requestBody: {$ref: '#/components/requestBodies/PolicyFile'}
@@ -2271,6 +2274,8 @@ components:
       required: [entries, chain_size, scanned, total]
       properties:
         entries: {type: array, items: {$ref: '#/components/schemas/Entry'}}
+        columns: {type: array, items: {type: string}, description: "The headings of `exonode list -o csv`, if `rows` is set."}
+        rows: {type: array, items: {type: array, items: {type: string}}, description: "That command's cells for each entry, if `rows` is set."}
         next_page_token: {type: string, description: Absent on the last page.}
         chain_size: {$ref: '#/components/schemas/Count', description: The chain's size at the first page. All pages show that chain.}
         scanned: {$ref: '#/components/schemas/Count', description: How many of `total` entries have been searched.}
@@ -3141,7 +3146,7 @@ components:
       type: object
       required: [action]
       properties:
-        action: {type: string, minLength: 1, description: "The words that follow `exonode chaos`, such as `isolate n1`."}
+        action: {type: string, minLength: 1, description: "The words that follow `exonode chaos`, such as `isolate n1`. `new scenario` makes the scenario forget the faults that have ended."}
         id: {type: [string, "null"], description: "The lab doesn't repeat any of its last 64 IDs, so a retry at another node is safe."}
       additionalProperties: false
     LabResult:
@@ -3166,6 +3171,7 @@ components:
         bad: {$ref: '#/components/schemas/LabLinks', description: The links with other faults.}
         faults: {type: array, description: The faults in effect., items: {$ref: '#/components/schemas/LabFault'}}
         timeline: {type: array, items: {$ref: '#/components/schemas/LabMoment'}}
+        recorded: {$ref: '#/components/schemas/Count', description: The number of faults in the scenario.}
         probes: {$ref: '#/components/schemas/LabProbes'}
     LabLinks: {type: object, additionalProperties: {type: array, items: {type: string}}}
     LabNode:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain/entrycsv"
 	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/query"
@@ -56,6 +57,8 @@ func asJSON(get func(*http.Request) (any, error)) webRoute {
 // pageJSON is the response of GET /v1/entries.
 type pageJSON struct {
 	Entries       []entryjson.Entry `json:"entries"`
+	Columns       []string          `json:"columns,omitempty"`
+	Rows          [][]string        `json:"rows,omitempty"`
 	NextPageToken string            `json:"next_page_token,omitempty"`
 	ChainSize     uint64            `json:"chain_size"`
 	Scanned       uint64            `json:"scanned"`
@@ -78,6 +81,7 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 	}
 	req.SequenceFrom, req.SequenceTo = q.Sequences()
 	usersOnly := q.UserEvents()
+	asRows := q.Bool("rows")
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
@@ -94,7 +98,14 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		page.Entries = append(page.Entries, e)
+		if asRows {
+			page.Rows = append(page.Rows, entrycsv.Row(&e))
+		} else {
+			page.Entries = append(page.Entries, e)
+		}
+	}
+	if asRows {
+		page.Columns = entrycsv.Columns()
 	}
 	return page, nil
 }

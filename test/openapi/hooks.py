@@ -34,6 +34,8 @@ REFUSALS = [
     ("GET /v1/(calls|sessions)", "the page token is malformed"),
     ("POST /v1/events", '"field":"(effect|causes)"'),
     ("POST /v1/events", '"field":"(kind|actor|time|data|data_base64|content_type|data_schema|traceparent|extensions[^"]*)"'),  # plain events
+    ("GET /v1/histogram", '"field":"time_zone"'),
+    ("POST /v1/policy/check", '"field":"at"'),
     ("POST /v1/policy/try", '"field":"policy"'),
     ("POST /v1/policy/retain", '"field":"(what|for|policy)"'),
     ("POST /v1/deletion-preview", 'name exactly one change|cannot unmarshal number|"field":"(policy|loss|request)"'),

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/text/celltext"
 )
 
 var entryColumns = []string{"entry", "time", "kind", "subject", "requested_by", "decision", "approved_by", "details", "gate", "reasons", "request", "permit", "workspace", "source", "id"}
@@ -52,7 +53,7 @@ func titles(access string) [][2]string {
 
 func cell1(s string) string {
 	s = line1(s)
-	if s == strings.TrimLeft(s, ignored) && isFormula(s) {
+	if s == strings.TrimLeft(s, celltext.Ignored) && celltext.IsFormula(s) {
 		return "'" + s
 	}
 	return s

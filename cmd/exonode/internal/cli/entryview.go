@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/entrycsv"
 	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
@@ -51,7 +52,7 @@ func PrintEntry(p *Page, v entryjson.Entry) {
 	if len(v.Causes) > 0 {
 		p.Field("caused by", "entry "+strings.ReplaceAll(strings.Trim(fmt.Sprint(v.Causes), "[]"), " ", ", entry "))
 	}
-	p.Field("extensions", ExtensionsText(&v))
+	p.Field("extensions", entrycsv.Extensions(&v))
 	p.Field("hash", v.Hash.String())
 	p.Field("previous", v.Extra.Previous.String())
 	p.Field("sealed by", v.Extra.SealingNode)
@@ -110,18 +111,6 @@ func ErasureIn(v *entryjson.Entry) (catalog.ChainErase, bool) {
 	}
 	p, ok := describe.Erasure(kind, payload)
 	return p, ok && workspace == catalog.SystemWorkspace
-}
-
-// ExtensionsText returns an entry's extensions as a JSON object, or "" if it has none.
-func ExtensionsText(v *entryjson.Entry) string {
-	if len(v.Extra.Extensions) == 0 {
-		return ""
-	}
-	var text strings.Builder
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(v.Extra.Extensions) // strings, numbers and booleans always encode
-	return strings.TrimSuffix(text.String(), "\n")
 }
 
 // PrintData prints an entry's payload.

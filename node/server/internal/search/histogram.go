@@ -14,13 +14,8 @@ import (
 	"github.com/exonode/exonode/node/server/internal/query"
 )
 
-const (
-	// maxBuckets is the most intervals between the first and the last bucket of a histogram.
-	maxBuckets = 72
-	day        = 24 * 60 * 60
-	// firstMonday is in Unix seconds. Intervals count from it, so that weeks begin on Mondays.
-	firstMonday = 4 * day
-)
+// maxBuckets is the most intervals between the first and the last bucket of a histogram.
+const maxBuckets = 72
 
 // intervals are the lengths of buckets, in seconds. Each divides the next, so buckets can be merged without a second
 // scan. The console merges pages with the same list.
@@ -61,7 +56,7 @@ func (s *Service) Histogram(r *http.Request) (any, error) {
 	c := q.Consistency()
 	list := Listing{Reverse: true}
 	list.From, list.To = q.Sequences()
-	h := histogram{origin: firstMonday - offset(q, "utc_offset"), events: eventClock(q, "clock"), counts: make(map[int64]uint64)}
+	h := histogram{calendar: calendarOf(q), events: eventClock(q, "clock"), counts: make(map[int64]uint64)}
 	top := q.Bool("top")
 	byActor := q.Bool("actors")
 	if top || byActor {
@@ -111,23 +106,20 @@ func (s *Service) Histogram(r *http.Request) (any, error) {
 
 // histogram counts times in the shortest intervals that need at most maxBuckets.
 type histogram struct {
-	events bool  // it counts the times of events, and not those of entries
-	origin int64 // the start of some bucket at every level, in Unix seconds
-	level  int   // an index of intervals
+	calendar calendar
+	events   bool // it counts the times of events, and not those of entries
+	level    int  // an index of intervals
 	// counts is by the start of the bucket. first and last are its least and greatest key.
 	counts      map[int64]uint64
 	first, last int64
-	// waiting is the number of times that counts doesn't have yet. They are in the bucket that began at recent.
-	waiting uint64
-	recent  int64
+	// waiting is the number of times that counts doesn't have yet. They are in the bucket [recent, recentEnd).
+	waiting           uint64
+	recent, recentEnd int64
 	// top is nil unless the caller wants counts by name.
 	top *topCounter
 }
 
-func (h *histogram) start(t int64) int64 {
-	n := intervals[h.level]
-	return t - ((t-h.origin)%n+n)%n
-}
+func (h *histogram) start(t int64) int64 { return h.calendar.start(t, intervals[h.level]) }
 
 // byActor reports whether the histogram must read its matches. The index has only hashes of actors.
 func (h *histogram) byActor() bool { return h.top != nil && h.top.actors != nil }
@@ -160,10 +152,11 @@ func (h *histogram) Together(first, last int64) bool { return h.start(first/1e9)
 // Add implements seek.Counter.
 func (h *histogram) Add(t int64, n uint64) {
 	t /= 1e9
-	if t < h.recent || t >= h.recent+intervals[h.level] || len(h.counts) == 0 {
+	if t < h.recent || t >= h.recentEnd || len(h.counts) == 0 {
 		h.flush()
 		h.note(t, n)
 		h.recent = h.start(t)
+		h.recentEnd = h.calendar.end(t, intervals[h.level])
 	} else {
 		h.waiting += n
 	}
@@ -205,19 +198,6 @@ func (h *histogram) buckets() []bucketJSON {
 		list = append(list, bucketJSON{entryjson.Time(t * int64(time.Second)), h.counts[t]})
 	}
 	return list
-}
-
-// offset returns a time zone's distance from UTC, in seconds.
-func offset(q *query.Params, name string) int64 {
-	text := q.Text(name)
-	if text == "" {
-		return 0
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < -day || n > day {
-		q.Fail(name, "is "+strconv.Quote(text), "use the seconds east of UTC, such as 3600 or -18000")
-	}
-	return n
 }
 
 // eventClock reports whether a histogram counts the times of events.

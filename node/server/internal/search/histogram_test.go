@@ -23,7 +23,7 @@ import (
 func TestBuckets(t *testing.T) {
 	random, zone := rand.New(rand.NewPCG(1, 2)), time.FixedZone("India", 19800)
 	for span := int64(1); span < 30*364*day; span *= 2 {
-		h, times := histogram{origin: firstMonday - 19800, counts: make(map[int64]uint64)}, make([]int64, 300)
+		h, times := histogram{calendar: calendar{zone}, counts: make(map[int64]uint64)}, make([]int64, 300)
 		for i := range times {
 			times[i] = 1.8e9 + random.Int64N(span)
 			h.Add(times[i]*1e9, 1)

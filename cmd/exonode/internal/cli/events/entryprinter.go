@@ -1,8 +1,6 @@
 package events
 
 import (
-	"cmp"
-	"encoding/base64"
 	"encoding/csv"
 	"fmt"
 	"io"
@@ -10,9 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/chain/entrycsv"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/cmd/exonode/audit/auditreport"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
@@ -52,9 +49,9 @@ func (p *entryPrinter) print(e *client.Entry) error {
 	case p.a.Output == "json":
 		return p.a.EmitLine(v)
 	case p.a.Output == "csv" && p.printed == 1:
-		return p.writeCSV(csvHeadings, csvRow(e, &v))
+		return p.writeCSV(entrycsv.Columns(), entrycsv.Row(&v))
 	case p.a.Output == "csv":
-		return p.writeCSV(csvRow(e, &v))
+		return p.writeCSV(entrycsv.Row(&v))
 	}
 	if p.names != nil {
 		v.Subject = p.names.subject(&v)
@@ -70,44 +67,13 @@ func (p *entryPrinter) print(e *client.Entry) error {
 // finish ends a listing. CSV has its headings even without rows, so that programs can read it.
 func (p *entryPrinter) finish() error {
 	if p.a.Output == "csv" && p.printed == 0 {
-		return p.writeCSV(csvHeadings)
+		return p.writeCSV(entrycsv.Columns())
 	}
 	return nil
 }
 
 func (p *entryPrinter) writeCSV(rows ...[]string) error {
 	return csv.NewWriter(p.a.Stdout).WriteAll(rows)
-}
-
-var csvHeadings = strings.Fields("sequence time occurred workspace kind verdict subject source principal id causes hash redacted payload payload_base64 content_type extensions expired actor")
-
-func csvRow(e *client.Entry, v *entryjson.Entry) []string {
-	payload := string(v.Payload.Data.JSON)
-	exact := v.Payload.Data.Base64
-	if csvCell(payload) != payload {
-		exact = e.Envelope.Payload
-	}
-	redacted := fmt.Sprint(v.Payload.Redacted)
-	if v.Payload.Lost != 0 {
-		redacted = "lost"
-	}
-	cells := []string{
-		fmt.Sprint(v.Sequence), v.Time, cmp.Or(v.Extra.ClientTime, v.Time), v.Workspace, v.Kind, decisionOf(v), v.Subject, v.Source, v.Principal, v.ID,
-		strings.Trim(fmt.Sprint(v.Causes), "[]"), v.Hash.String(), redacted,
-		payload, base64.StdEncoding.EncodeToString(exact), v.Payload.ContentType, cli.ExtensionsText(v), fmt.Sprint(v.Payload.Expired), v.Actor,
-	}
-	for i := range cells {
-		cells[i] = csvCell(cells[i])
-	}
-	return cells
-}
-
-// csvCell is like evidence.Cell, but keeps =1 and '=1 apart: both gain an apostrophe.
-func csvCell(text string) string {
-	if bare := strings.TrimLeft(text, "'"); bare != text && strings.HasPrefix(auditreport.Cell(bare), "'") {
-		text = "'" + text
-	}
-	return auditreport.Cell(text)
 }
 
 // showProgress says on a terminal how far a long listing is. The line is short enough for narrow terminals.
