@@ -132,6 +132,16 @@ func (s *State) replaces(f *Fact, principal string) bool {
 	return f.Principal != principal && !s.givesAll(f.Principal, principal) && s.judges(f.Principal, f.Kind) && len(s.beyond("", principal)) > 0
 }
 
+// MayIssueToken reports whether a caller's roles allow it to issue a token to a principal. That may still need approval.
+func (s State) MayIssueToken(by, principal string) bool {
+	return s.replaces(&Fact{Principal: by, Kind: catalog.KindAuthTokenIssue}, principal) || s.speaksFor(by, catalog.GateAuthGrant, principal) == nil
+}
+
+// MayRevokeToken is like MayIssueToken, for a revocation.
+func (s State) MayRevokeToken(by, principal string) bool {
+	return by == principal || s.judges(by, catalog.KindAuthTokenRevoke) || s.speaksFor(by, catalog.GateAuthRevoke, principal) == nil
+}
+
 // speaksFor returns an error unless an operator may issue and revoke credentials of a
 // principal. The operator must cover all of the principal's grants, or it would gain rights
 // through them.

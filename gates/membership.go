@@ -118,19 +118,33 @@ func (s *State) retainTeams(before *State) error {
 		_, exists := s.policy.Team(g.Role.Team())
 		return g.Role.Team() != "" && !exists
 	})
-	var keyless []string
-	signs := s.signers()
-	for _, t := range s.policy.Teams {
-		for _, name := range t.Members {
-			if !signs(name) && !s.awaitsKey(name) && !before.Member(name, t.Name) && !slices.Contains(keyless, name) {
-				keyless = append(keyless, name)
-			}
-		}
-	}
-	if keyless != nil {
+	if keyless := s.keyless(before); keyless != nil {
 		return fmt.Errorf("%w: %.500s", ErrKeyless, strings.Join(keyless, ", "))
 	}
 	return nil
+}
+
+// keyless returns the teams' members who are new since an earlier state, and neither have nor await a key.
+func (s *State) keyless(before *State) (names []string) {
+	signs := s.signers()
+	for _, t := range s.policy.Teams {
+		for _, name := range t.Members {
+			if !signs(name) && !s.awaitsKey(name) && !before.Member(name, t.Name) && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// Staffing returns what an amendment with a policy would lack: keys for some new members of teams, or else people who could approve.
+func (s State) Staffing(p *Policy) (keyless []string, err error) {
+	if err := s.staffs(p); err != nil {
+		return nil, err
+	}
+	next := s
+	next.policy = p
+	return next.keyless(&s), nil
 }
 
 // awaitsKey reports whether only a principal itself could register its first key, after it signs in. Once it

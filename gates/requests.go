@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
@@ -241,7 +242,11 @@ func (s State) mayDecide(r *Request, principal string, branch Branch) error {
 	case needs.Teams != nil:
 		return fmt.Errorf("%w: it needs %s", ErrNotApprover, needs.Describe())
 	}
-	err := fmt.Errorf("%w: want one of %v", ErrNotApprover, needs.Roles)
+	roles := make([]string, len(needs.Roles))
+	for i, role := range needs.Roles {
+		roles[i] = string(role)
+	}
+	err := fmt.Errorf("%w: it needs the role %s", ErrNotApprover, strings.Join(roles, " or "))
 	if branch != "" {
 		err = fmt.Errorf("%w, for branch %s", err, branch)
 	}

@@ -353,5 +353,10 @@ func (n *Node) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error
 // LastUse implements nodeapi.Tokens.
 func (n *Node) LastUse(token *gates.Token) time.Time { return n.tokens.use.Uses()(token).Last }
 
+// KnownTokens implements nodeapi.Tokens.
+func (n *Node) KnownTokens(state gates.State) []gates.Token {
+	return n.tokens.expired.With(state.Tokens())
+}
+
 // APIAddr returns the address where clients reach this node, as host:port.
 func (n *Node) APIAddr() string { return n.net.APIAddr() }

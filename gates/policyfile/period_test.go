@@ -90,7 +90,7 @@ func FuzzPeriod(f *testing.F) {
 }
 
 func TestMinutesWarnings(t *testing.T) {
-	for period, want := range map[string]int{"3m": 1, "84m": 1, "120m": 1, "10 minutes": 1, "90s": 1, "2h": 0, "3mo": 0, "1d30m": 0, "forever": 0} {
+	for period, want := range map[string]int{"3m": 1, "84m": 1, "120m": 1, "10 minutes": 0, "2min": 0, "1 Minute": 0, "90s": 1, "2h": 0, "3mo": 0, "1d30m": 0, "forever": 0} {
 		document := []byte("environment: development\nretain: [{what: a.b, for: " + period + "}]")
 		p, doubts, err := policyfile.Check(document, nil)
 		if err != nil {

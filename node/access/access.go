@@ -135,6 +135,8 @@ func (a *Access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 		what = "certificate"
 		hint = "ask an operator to register the certificate: `exonode token register`"
 		id, hash = gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
+	case strings.HasPrefix(string(shown), "exo_"):
+		return refuse(api.CredentialUnknown, "the token is incomplete or mistyped", "copy the whole token again, which has the form exo_ID_SECRET")
 	default:
 		return refuse(api.CredentialUnknown, "the credential is not an Exonode token", "use a token that begins with exo_")
 	}

@@ -35,6 +35,7 @@ func TestCredentialReasons(t *testing.T) {
 		reason api.Reason
 	}{
 		{"", "the request has no token", "credential_missing"},
+		{"exo_abc", "the token is incomplete or mistyped", "credential_unknown"},
 		{"password", "the credential is not an Exonode token", "credential_unknown"},
 		{goodToken + "0", "the token is unknown or revoked", "credential_unknown"},
 		{lateToken, "the token has expired", "credential_expired"},

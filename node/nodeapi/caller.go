@@ -56,6 +56,8 @@ type Tokens interface {
 	TokenUse(ctx context.Context) (map[string]TokenUse, error)
 	// LastUse returns the last recorded use of a token, or the zero time. It asks no other member, and never waits.
 	LastUse(token *gates.Token) time.Time
+	// KnownTokens returns the tokens of a folded state, and those that it has dropped lately because they had expired.
+	KnownTokens(state gates.State) []gates.Token
 }
 
 // TokenUse is what the members have seen of a token; see exonode.v1.Token.

@@ -30,14 +30,18 @@ type Principal struct {
 	Grants []*RoleGrant `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
 	// Its keys, revoked ones among them.
 	Keys []*PublicKey `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
-	// Its tokens that are good.
+	// Its tokens. If all have expired, ListPrincipals keeps the last one for 30 days after its end or its last use.
 	Tokens []*Token `protobuf:"bytes,4,rep,name=tokens,proto3" json:"tokens,omitempty"`
 	// What it is suspended from.
 	Suspensions []*Suspension `protobuf:"bytes,5,rep,name=suspensions,proto3" json:"suspensions,omitempty"`
 	// The teams in which the policy lists it. A grant of the role "team:NAME" adds others.
-	Teams         []string `protobuf:"bytes,6,rep,name=teams,proto3" json:"teams,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Teams []string `protobuf:"bytes,6,rep,name=teams,proto3" json:"teams,omitempty"`
+	// Whether the caller's roles allow it to issue a token to this principal. It is never set for an earlier entry.
+	MayIssueToken bool `protobuf:"varint,7,opt,name=may_issue_token,json=mayIssueToken,proto3" json:"may_issue_token,omitempty"`
+	// Likewise, whether they allow it to revoke the principal's tokens.
+	MayRevokeToken bool `protobuf:"varint,8,opt,name=may_revoke_token,json=mayRevokeToken,proto3" json:"may_revoke_token,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Principal) Reset() {
@@ -110,6 +114,20 @@ func (x *Principal) GetTeams() []string {
 		return x.Teams
 	}
 	return nil
+}
+
+func (x *Principal) GetMayIssueToken() bool {
+	if x != nil {
+		return x.MayIssueToken
+	}
+	return false
+}
+
+func (x *Principal) GetMayRevokeToken() bool {
+	if x != nil {
+		return x.MayRevokeToken
+	}
+	return false
 }
 
 // RoleGrant is a role in a scope.
@@ -1860,14 +1878,16 @@ var File_exonode_v1_access_proto protoreflect.FileDescriptor
 const file_exonode_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"\x17exonode/v1/access.proto\x12\n" +
-	"exonode.v1\"\xf4\x01\n" +
+	"exonode.v1\"\xc6\x02\n" +
 	"\tPrincipal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x06grants\x18\x02 \x03(\v2\x15.exonode.v1.RoleGrantR\x06grants\x12)\n" +
 	"\x04keys\x18\x03 \x03(\v2\x15.exonode.v1.PublicKeyR\x04keys\x12)\n" +
 	"\x06tokens\x18\x04 \x03(\v2\x11.exonode.v1.TokenR\x06tokens\x128\n" +
 	"\vsuspensions\x18\x05 \x03(\v2\x16.exonode.v1.SuspensionR\vsuspensions\x12\x14\n" +
-	"\x05teams\x18\x06 \x03(\tR\x05teams\"\x9c\x01\n" +
+	"\x05teams\x18\x06 \x03(\tR\x05teams\x12&\n" +
+	"\x0fmay_issue_token\x18\a \x01(\bR\rmayIssueToken\x12(\n" +
+	"\x10may_revoke_token\x18\b \x01(\bR\x0emayRevokeToken\"\x9c\x01\n" +
 	"\tRoleGrant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x1a\n" +

@@ -487,7 +487,9 @@ func (x *Approval) GetReason() string {
 type ListRequestsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How fresh the answer must be.
-	Consistency   *Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	Consistency *Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	// List the caller's own requests that have ended, instead of the pending ones.
+	OwnEnded      bool `protobuf:"varint,2,opt,name=own_ended,json=ownEnded,proto3" json:"own_ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -529,13 +531,23 @@ func (x *ListRequestsRequest) GetConsistency() *Consistency {
 	return nil
 }
 
+func (x *ListRequestsRequest) GetOwnEnded() bool {
+	if x != nil {
+		return x.OwnEnded
+	}
+	return false
+}
+
 // ListRequestsResponse is what waits.
 type ListRequestsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The requests, oldest first.
 	Requests []*Request `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
 	// The caller may not see every request, so some may be left out.
-	Partial       bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,2,opt,name=partial,proto3" json:"partial,omitempty"`
+	// With own_ended: up to 100 requests that the caller has made in the last 90 days, newest first. Each has only request,
+	// ending and event_sequence.
+	Ended         []*DescribeRequestResponse `protobuf:"bytes,3,rep,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -582,6 +594,13 @@ func (x *ListRequestsResponse) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *ListRequestsResponse) GetEnded() []*DescribeRequestResponse {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
 }
 
 // GetRequestRequest asks for one request.
@@ -2690,12 +2709,14 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\x06branch\x18\x03 \x01(\tR\x06branch\x12\x15\n" +
 	"\x06key_id\x18\x04 \x01(\tR\x05keyId\x12\x12\n" +
 	"\x04void\x18\x05 \x01(\bR\x04void\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"P\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"m\n" +
 	"\x13ListRequestsRequest\x129\n" +
-	"\vconsistency\x18\x01 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"a\n" +
+	"\vconsistency\x18\x01 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\x12\x1b\n" +
+	"\town_ended\x18\x02 \x01(\bR\bownEnded\"\x9c\x01\n" +
 	"\x14ListRequestsResponse\x12/\n" +
 	"\brequests\x18\x01 \x03(\v2\x13.exonode.v1.RequestR\brequests\x12\x18\n" +
-	"\apartial\x18\x02 \x01(\bR\apartial\"j\n" +
+	"\apartial\x18\x02 \x01(\bR\apartial\x129\n" +
+	"\x05ended\x18\x03 \x03(\v2#.exonode.v1.DescribeRequestResponseR\x05ended\"j\n" +
 	"\x11GetRequestRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x129\n" +
 	"\vconsistency\x18\x02 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\"\xab\x01\n" +
@@ -2917,55 +2938,56 @@ var file_exonode_v1_governance_proto_depIdxs = []int32{
 	33, // 2: exonode.v1.Request.facts:type_name -> exonode.v1.Request.FactsEntry
 	34, // 3: exonode.v1.ListRequestsRequest.consistency:type_name -> exonode.v1.Consistency
 	0,  // 4: exonode.v1.ListRequestsResponse.requests:type_name -> exonode.v1.Request
-	34, // 5: exonode.v1.GetRequestRequest.consistency:type_name -> exonode.v1.Consistency
-	0,  // 6: exonode.v1.GetRequestResponse.request:type_name -> exonode.v1.Request
-	34, // 7: exonode.v1.GetRequestedRequest.consistency:type_name -> exonode.v1.Consistency
-	35, // 8: exonode.v1.GetRequestedResponse.entry:type_name -> exonode.v1.Entry
-	35, // 9: exonode.v1.GetRequestedResponse.call:type_name -> exonode.v1.Entry
-	34, // 10: exonode.v1.DescribeRequestRequest.consistency:type_name -> exonode.v1.Consistency
-	0,  // 11: exonode.v1.DescribeRequestResponse.request:type_name -> exonode.v1.Request
-	36, // 12: exonode.v1.DescribeRequestResponse.event:type_name -> exonode.v1.Event
-	14, // 13: exonode.v1.DescribeRequestResponse.details:type_name -> exonode.v1.Detail
-	14, // 14: exonode.v1.DescribeRequestResponse.target:type_name -> exonode.v1.Detail
-	11, // 15: exonode.v1.DescribeRequestResponse.call:type_name -> exonode.v1.CallArguments
-	12, // 16: exonode.v1.DescribeRequestResponse.decisions:type_name -> exonode.v1.RequestDecision
-	13, // 17: exonode.v1.DescribeRequestResponse.outcome:type_name -> exonode.v1.RequestOutcome
-	37, // 18: exonode.v1.AuthorizeRequest.effect:type_name -> exonode.v1.Effect
-	38, // 19: exonode.v1.AuthorizeResponse.verdict:type_name -> exonode.v1.Verdict
-	34, // 20: exonode.v1.ListPermitsRequest.consistency:type_name -> exonode.v1.Consistency
-	23, // 21: exonode.v1.ListPermitsResponse.permits:type_name -> exonode.v1.Permit
-	36, // 22: exonode.v1.DeclareEmergencyRequest.event:type_name -> exonode.v1.Event
-	34, // 23: exonode.v1.ListReviewsRequest.consistency:type_name -> exonode.v1.Consistency
-	28, // 24: exonode.v1.ListReviewsResponse.reviews:type_name -> exonode.v1.Review
-	3,  // 25: exonode.v1.GovernanceService.ListRequests:input_type -> exonode.v1.ListRequestsRequest
-	5,  // 26: exonode.v1.GovernanceService.GetRequest:input_type -> exonode.v1.GetRequestRequest
-	7,  // 27: exonode.v1.GovernanceService.GetRequested:input_type -> exonode.v1.GetRequestedRequest
-	9,  // 28: exonode.v1.GovernanceService.DescribeRequest:input_type -> exonode.v1.DescribeRequestRequest
-	15, // 29: exonode.v1.GovernanceService.Decide:input_type -> exonode.v1.DecideRequest
-	17, // 30: exonode.v1.GovernanceService.Withdraw:input_type -> exonode.v1.WithdrawRequest
-	19, // 31: exonode.v1.GovernanceService.Veto:input_type -> exonode.v1.VetoRequest
-	21, // 32: exonode.v1.GovernanceService.Authorize:input_type -> exonode.v1.AuthorizeRequest
-	24, // 33: exonode.v1.GovernanceService.ListPermits:input_type -> exonode.v1.ListPermitsRequest
-	26, // 34: exonode.v1.GovernanceService.DeclareEmergency:input_type -> exonode.v1.DeclareEmergencyRequest
-	29, // 35: exonode.v1.GovernanceService.ListReviews:input_type -> exonode.v1.ListReviewsRequest
-	31, // 36: exonode.v1.GovernanceService.CloseReview:input_type -> exonode.v1.CloseReviewRequest
-	4,  // 37: exonode.v1.GovernanceService.ListRequests:output_type -> exonode.v1.ListRequestsResponse
-	6,  // 38: exonode.v1.GovernanceService.GetRequest:output_type -> exonode.v1.GetRequestResponse
-	8,  // 39: exonode.v1.GovernanceService.GetRequested:output_type -> exonode.v1.GetRequestedResponse
-	10, // 40: exonode.v1.GovernanceService.DescribeRequest:output_type -> exonode.v1.DescribeRequestResponse
-	16, // 41: exonode.v1.GovernanceService.Decide:output_type -> exonode.v1.DecideResponse
-	18, // 42: exonode.v1.GovernanceService.Withdraw:output_type -> exonode.v1.WithdrawResponse
-	20, // 43: exonode.v1.GovernanceService.Veto:output_type -> exonode.v1.VetoResponse
-	22, // 44: exonode.v1.GovernanceService.Authorize:output_type -> exonode.v1.AuthorizeResponse
-	25, // 45: exonode.v1.GovernanceService.ListPermits:output_type -> exonode.v1.ListPermitsResponse
-	27, // 46: exonode.v1.GovernanceService.DeclareEmergency:output_type -> exonode.v1.DeclareEmergencyResponse
-	30, // 47: exonode.v1.GovernanceService.ListReviews:output_type -> exonode.v1.ListReviewsResponse
-	32, // 48: exonode.v1.GovernanceService.CloseReview:output_type -> exonode.v1.CloseReviewResponse
-	37, // [37:49] is the sub-list for method output_type
-	25, // [25:37] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	10, // 5: exonode.v1.ListRequestsResponse.ended:type_name -> exonode.v1.DescribeRequestResponse
+	34, // 6: exonode.v1.GetRequestRequest.consistency:type_name -> exonode.v1.Consistency
+	0,  // 7: exonode.v1.GetRequestResponse.request:type_name -> exonode.v1.Request
+	34, // 8: exonode.v1.GetRequestedRequest.consistency:type_name -> exonode.v1.Consistency
+	35, // 9: exonode.v1.GetRequestedResponse.entry:type_name -> exonode.v1.Entry
+	35, // 10: exonode.v1.GetRequestedResponse.call:type_name -> exonode.v1.Entry
+	34, // 11: exonode.v1.DescribeRequestRequest.consistency:type_name -> exonode.v1.Consistency
+	0,  // 12: exonode.v1.DescribeRequestResponse.request:type_name -> exonode.v1.Request
+	36, // 13: exonode.v1.DescribeRequestResponse.event:type_name -> exonode.v1.Event
+	14, // 14: exonode.v1.DescribeRequestResponse.details:type_name -> exonode.v1.Detail
+	14, // 15: exonode.v1.DescribeRequestResponse.target:type_name -> exonode.v1.Detail
+	11, // 16: exonode.v1.DescribeRequestResponse.call:type_name -> exonode.v1.CallArguments
+	12, // 17: exonode.v1.DescribeRequestResponse.decisions:type_name -> exonode.v1.RequestDecision
+	13, // 18: exonode.v1.DescribeRequestResponse.outcome:type_name -> exonode.v1.RequestOutcome
+	37, // 19: exonode.v1.AuthorizeRequest.effect:type_name -> exonode.v1.Effect
+	38, // 20: exonode.v1.AuthorizeResponse.verdict:type_name -> exonode.v1.Verdict
+	34, // 21: exonode.v1.ListPermitsRequest.consistency:type_name -> exonode.v1.Consistency
+	23, // 22: exonode.v1.ListPermitsResponse.permits:type_name -> exonode.v1.Permit
+	36, // 23: exonode.v1.DeclareEmergencyRequest.event:type_name -> exonode.v1.Event
+	34, // 24: exonode.v1.ListReviewsRequest.consistency:type_name -> exonode.v1.Consistency
+	28, // 25: exonode.v1.ListReviewsResponse.reviews:type_name -> exonode.v1.Review
+	3,  // 26: exonode.v1.GovernanceService.ListRequests:input_type -> exonode.v1.ListRequestsRequest
+	5,  // 27: exonode.v1.GovernanceService.GetRequest:input_type -> exonode.v1.GetRequestRequest
+	7,  // 28: exonode.v1.GovernanceService.GetRequested:input_type -> exonode.v1.GetRequestedRequest
+	9,  // 29: exonode.v1.GovernanceService.DescribeRequest:input_type -> exonode.v1.DescribeRequestRequest
+	15, // 30: exonode.v1.GovernanceService.Decide:input_type -> exonode.v1.DecideRequest
+	17, // 31: exonode.v1.GovernanceService.Withdraw:input_type -> exonode.v1.WithdrawRequest
+	19, // 32: exonode.v1.GovernanceService.Veto:input_type -> exonode.v1.VetoRequest
+	21, // 33: exonode.v1.GovernanceService.Authorize:input_type -> exonode.v1.AuthorizeRequest
+	24, // 34: exonode.v1.GovernanceService.ListPermits:input_type -> exonode.v1.ListPermitsRequest
+	26, // 35: exonode.v1.GovernanceService.DeclareEmergency:input_type -> exonode.v1.DeclareEmergencyRequest
+	29, // 36: exonode.v1.GovernanceService.ListReviews:input_type -> exonode.v1.ListReviewsRequest
+	31, // 37: exonode.v1.GovernanceService.CloseReview:input_type -> exonode.v1.CloseReviewRequest
+	4,  // 38: exonode.v1.GovernanceService.ListRequests:output_type -> exonode.v1.ListRequestsResponse
+	6,  // 39: exonode.v1.GovernanceService.GetRequest:output_type -> exonode.v1.GetRequestResponse
+	8,  // 40: exonode.v1.GovernanceService.GetRequested:output_type -> exonode.v1.GetRequestedResponse
+	10, // 41: exonode.v1.GovernanceService.DescribeRequest:output_type -> exonode.v1.DescribeRequestResponse
+	16, // 42: exonode.v1.GovernanceService.Decide:output_type -> exonode.v1.DecideResponse
+	18, // 43: exonode.v1.GovernanceService.Withdraw:output_type -> exonode.v1.WithdrawResponse
+	20, // 44: exonode.v1.GovernanceService.Veto:output_type -> exonode.v1.VetoResponse
+	22, // 45: exonode.v1.GovernanceService.Authorize:output_type -> exonode.v1.AuthorizeResponse
+	25, // 46: exonode.v1.GovernanceService.ListPermits:output_type -> exonode.v1.ListPermitsResponse
+	27, // 47: exonode.v1.GovernanceService.DeclareEmergency:output_type -> exonode.v1.DeclareEmergencyResponse
+	30, // 48: exonode.v1.GovernanceService.ListReviews:output_type -> exonode.v1.ListReviewsResponse
+	32, // 49: exonode.v1.GovernanceService.CloseReview:output_type -> exonode.v1.CloseReviewResponse
+	38, // [38:50] is the sub-list for method output_type
+	26, // [26:38] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_governance_proto_init() }

@@ -57,3 +57,6 @@ func (n *Node) TokenUse(context.Context) (map[string]nodeapi.TokenUse, error) { 
 
 // LastUse implements nodeapi.Tokens.
 func (n *Node) LastUse(*gates.Token) time.Time { return time.Time{} }
+
+// KnownTokens implements nodeapi.Tokens. It remembers no expired token.
+func (n *Node) KnownTokens(state gates.State) []gates.Token { return state.Tokens() }

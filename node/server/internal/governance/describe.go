@@ -138,11 +138,7 @@ func (s *Service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 	if err != nil {
 		return nil, err
 	}
-	r := &ended.Request
-	out := &exonodev1.DescribeRequestResponse{Ending: ended.How, EventSequence: ended.EventSequence, Request: &exonodev1.Request{
-		Sequence: r.Sequence, Workspace: r.Workspace, Source: r.Source, Id: r.ID, Kind: r.Kind, Subject: r.Subject,
-		Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject),
-	}}
+	out := endingOf(&ended.Ending)
 	if ended.Entry == nil {
 		out.Unseen = "the event " + describe.NoLongerVisible
 		return out, nil
@@ -162,6 +158,15 @@ func (s *Service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 	}
 	out.Outcome = &exonodev1.RequestOutcome{State: o.State, Text: o.Text, Sequence: o.Sequence, TimeUnixNano: o.Time}
 	return out, s.describeRejection(ctx, out, ended, call)
+}
+
+// endingOf names a request that has ended, and says how.
+func endingOf(e *guarded.Ending) *exonodev1.DescribeRequestResponse {
+	r := &e.Request
+	return &exonodev1.DescribeRequestResponse{Ending: e.How, EventSequence: e.EventSequence, Request: &exonodev1.Request{
+		Sequence: r.Sequence, Workspace: r.Workspace, Source: r.Source, Id: r.ID, Kind: r.Kind, Subject: r.Subject,
+		Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject), OpenedUnixNano: e.Opened,
+	}}
 }
 
 // describeRejection adds how long equal calls are refused, if a rejection or a veto has ended a call's request. call may be nil.

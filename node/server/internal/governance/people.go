@@ -25,7 +25,9 @@ import (
 func (s *Service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exonodev1.WhoAmIResponse, error) {
 	head, err := s.Reader.Head(ctx)
 	name := s.Reader.Caller(ctx).Principal
-	me := cmp.Or(principals(s.Reader.View().Gates())[name], &exonodev1.Principal{Name: name})
+	state := s.Reader.View().Gates()
+	me := cmp.Or(principals(state)[name], &exonodev1.Principal{Name: name})
+	markRights(me, state, name)
 	markExpired(me, s.Reader.Now())
 	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.Reader.Visibility(ctx).Open(), ChainId: head.Chain.String(), Limited: s.Reader.Limited(ctx)}, err
 }
@@ -44,6 +46,9 @@ func (s *Service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 		}
 	}
 	all := principals(state)
+	if req.At == nil {
+		addLapsed(all, s.Node.KnownTokens(state))
+	}
 	if req.GetTokenUse() && req.At == nil {
 		use, err := s.Node.TokenUse(ctx)
 		if err != nil {
@@ -63,6 +68,7 @@ func (s *Service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 	if req.At == nil {
 		for _, p := range all {
 			markExpired(p, s.Reader.Now())
+			markRights(p, state, s.Reader.Caller(ctx).Principal)
 		}
 	}
 	limited := s.Reader.Limited(ctx)
@@ -71,6 +77,29 @@ func (s *Service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 	}
 	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
 	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName), Partial: limited}, nil
+}
+
+// addLapsed gives each principal without a token the known one that expired last. Without that, a sender whose access has expired
+// would look like a stranger.
+func addLapsed(all map[string]*exonodev1.Principal, known []gates.Token) {
+	latestFirst := func(a, b gates.Token) int { return cmp.Compare(b.Expires, a.Expires) }
+	for _, t := range slices.SortedStableFunc(slices.Values(known), latestFirst) {
+		p := cmp.Or(all[t.Principal], &exonodev1.Principal{Name: t.Principal})
+		if len(p.GetTokens()) == 0 {
+			p.Tokens = append(p.Tokens, tokenToProto(&t))
+			all[t.Principal] = p
+		}
+	}
+}
+
+func tokenToProto(t *gates.Token) *exonodev1.Token {
+	return &exonodev1.Token{Id: t.ID, Name: t.Name, ExpiresUnixNano: t.Expires, Sequence: t.Sequence, IssuedBy: t.By}
+}
+
+// markRights says what a caller may do with a principal's tokens.
+func markRights(p *exonodev1.Principal, state gates.State, caller string) {
+	p.MayIssueToken = state.MayIssueToken(caller, p.GetName())
+	p.MayRevokeToken = state.MayRevokeToken(caller, p.GetName())
 }
 
 // markExpired marks the tokens of a principal that have expired at a time.
@@ -107,7 +136,7 @@ func principals(s gates.State) map[string]*exonodev1.Principal {
 	}
 	for _, t := range s.Tokens() {
 		p := of(t.Principal)
-		p.Tokens = append(p.Tokens, &exonodev1.Token{Id: t.ID, Name: t.Name, ExpiresUnixNano: t.Expires, Sequence: t.Sequence, IssuedBy: t.By})
+		p.Tokens = append(p.Tokens, tokenToProto(&t))
 	}
 	for _, x := range s.Suspensions() {
 		p := of(x.Principal)

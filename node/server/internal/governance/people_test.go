@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/guardedtest"
 )
@@ -35,6 +36,19 @@ func TestTokenThatLapsesWhileItIsRevoked(t *testing.T) {
 		res, err := s.RevokeToken(t.Context(), &exonodev1.RevokeTokenRequest{TokenId: "old"})
 		if api.CodeOf(err) != want || expired && res.GetSequence() != 7 {
 			t.Errorf("expired is %v: got %v, %v", expired, res, err)
+		}
+	}
+}
+
+func TestOnlyTheLastLapsedTokenIsListed(t *testing.T) {
+	all := map[string]*exonodev1.Principal{"ann": {Name: "ann", Tokens: []*exonodev1.Token{{Id: "valid"}}}, "bob": {Name: "bob"}}
+	addLapsed(all, []gates.Token{
+		{ID: "valid", Principal: "ann"}, {ID: "replaced", Principal: "ann", Expires: 1}, {ID: "session", Principal: "bob", Expires: 1},
+		{ID: "first", Principal: "shop", Expires: 1}, {ID: "last", Principal: "shop", Expires: 2},
+	})
+	for name, want := range map[string]string{"ann": "valid", "bob": "session", "shop": "last"} {
+		if got := all[name].GetTokens(); len(got) != 1 || got[0].GetId() != want {
+			t.Errorf("%s has %v, want only %s", name, got, want)
 		}
 	}
 }

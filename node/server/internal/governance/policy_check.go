@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/api"
@@ -119,25 +121,71 @@ type CheckJSON struct {
 	Differences  []policyfile.Difference `json:"differences,omitempty"`
 }
 
-// CheckPolicy checks a policy, and compares it with the one in force.
+// CheckPolicy checks a policy, and compares it with the one in force, or with an earlier one.
 func (s *Service) CheckPolicy(r *http.Request) (any, error) {
-	c, err := s.readCandidate(r, query.FromRequest(r))
+	q := query.FromRequest(r)
+	at := q.Sequence("at")
+	c, err := s.readCandidate(r, q)
 	if err != nil {
 		return nil, err
 	}
 	res := CheckJSON{OK: c.policy != nil, Problems: c.problems, Doubts: c.doubts, FromRevision: c.now.PolicyRevision()}
-	if res.OK {
-		canonical := c.policy.Encode()
-		res.Canonical = string(canonical)
-		res.Hash = chain.PolicyHash(canonical)
-		res.Doubts = append(res.Doubts, policyfile.DeletionGaps(c.policy)...)
-		res.Notes = policyfile.Notes(c.policy)
-		res.Differences = policyfile.Compare(c.now.Policy(), c.policy)
-		if len(res.Differences) > 0 && c.now.SplitsCounts() {
-			res.Differences = append(res.Differences, policyfile.SplitCounts(c.policy)...)
+	if !res.OK {
+		return res, nil
+	}
+	canonical := c.policy.Encode()
+	res.Canonical = string(canonical)
+	res.Hash = chain.PolicyHash(canonical)
+	res.Doubts = append(res.Doubts, policyfile.DeletionGaps(c.policy)...)
+	res.Notes = policyfile.Notes(c.policy)
+	ctx, cancel := context.WithTimeout(r.Context(), s.Timeout)
+	defer cancel()
+	if at != nil {
+		if *at >= c.size {
+			return nil, query.Beyond("at", *at, c.size)
 		}
+		from, earlier, err := s.policyAt(ctx, *at+1)
+		if err != nil {
+			return nil, err
+		}
+		res.FromRevision = from.Revision
+		res.Differences = policyfile.Compare(earlier, c.policy)
+		return res, nil
+	}
+	res.Differences = policyfile.Compare(c.now.Policy(), c.policy)
+	if len(res.Differences) == 0 {
+		return res, nil
+	}
+	if c.now.SplitsCounts() {
+		res.Differences = append(res.Differences, policyfile.SplitCounts(c.policy)...)
+	}
+	if seesPeople := s.Reader.Visibility(ctx).Governs() && !s.Reader.Limited(ctx); seesPeople {
+		res.Doubts = append(res.Doubts, staffingDoubts(c.now, c.policy)...)
 	}
 	return res, nil
+}
+
+// maxKeyless is the most members without a key that get a doubt.
+const maxKeyless = 20
+
+// staffingDoubts says why the cluster would refuse a policy, given the people that it has now.
+func staffingDoubts(state gates.State, p *gates.Policy) (doubts []policyfile.Problem) {
+	keyless, err := state.Staffing(p)
+	if err != nil {
+		return []policyfile.Problem{{Text: "the cluster would refuse this policy: " + err.Error()}}
+	}
+	known := slices.Sorted(maps.Keys(principals(state)))
+	for _, name := range keyless[:min(len(keyless), maxKeyless)] {
+		text := fmt.Sprintf("%s has no signing key, so the cluster would refuse this policy. Ask %[1]s to run `exonode key register` first", name)
+		if !slices.Contains(known, name) {
+			text = fmt.Sprintf("no principal is called %s, so the cluster would refuse this policy. A new member first needs a token and a key", name)
+			if similar := gates.Similar(name, known); similar != "" {
+				text += ". The nearest name is " + similar
+			}
+		}
+		doubts = append(doubts, policyfile.Problem{Path: "teams", Text: text})
+	}
+	return doubts
 }
 
 // ParsePolicy reads a policy in either form. document is text if that is a policy file.

@@ -3,6 +3,7 @@ package governance
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -18,6 +19,9 @@ func (s *Service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 	view, err := s.view(ctx, req.GetConsistency())
 	if err != nil {
 		return nil, err
+	}
+	if req.GetOwnEnded() {
+		return s.listOwnEnded(ctx)
 	}
 	summarise := s.Reader.Summariser(ctx, view)
 	out := &exonodev1.ListRequestsResponse{Partial: !s.Reader.Visibility(ctx).Docket()}
@@ -35,6 +39,21 @@ func (s *Service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 		}
 	}
 	return out, guarded.IfEnded(ctx, unread)
+}
+
+// The list of a caller's ended requests has at most maxEnded, which it has made within endedFor.
+const (
+	maxEnded = 100
+	endedFor = 90 * 24 * time.Hour
+)
+
+func (s *Service) listOwnEnded(ctx context.Context) (*exonodev1.ListRequestsResponse, error) {
+	all, err := s.Reader.OwnEnded(ctx, s.Reader.Now().Add(-endedFor), maxEnded)
+	out := new(exonodev1.ListRequestsResponse)
+	for i := range all {
+		out.Ended = append(out.Ended, endingOf(&all[i]))
+	}
+	return out, err
 }
 
 // GetRequest implements exonodev1connect.GovernanceServiceHandler.

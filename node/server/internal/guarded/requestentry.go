@@ -114,13 +114,20 @@ func (g *Reader) outcomeOf(ctx context.Context, key chain.Key, history *calls.Hi
 	return &Outcome{State: o.State, Text: o.Text, Sequence: o.By.Sequence, Time: o.By.Time}, nil
 }
 
-// EndedRequest is what a caller may learn about a request that has ended.
-type EndedRequest struct {
+// Ending says how a request has ended.
+type Ending struct {
 	// Request and How are the results of Reader.Ended.
 	Request gates.Request
 	How     string
 	// EventSequence is the entry of the request's event, or 0.
 	EventSequence uint64
+	// Opened is the time of the request's entry, or 0 if that wasn't read.
+	Opened int64
+}
+
+// EndedRequest is what a caller may learn about a request that has ended.
+type EndedRequest struct {
+	Ending
 
 	// Entry is nil if the caller may not read the request's entry. Item is then empty, and the methods find nothing.
 	Entry *RequestEntry
@@ -143,7 +150,7 @@ func (g *Reader) EndedRequest(ctx context.Context, request uint64) (*EndedReques
 	if err != nil {
 		return nil, err
 	}
-	ended := &EndedRequest{Request: r, How: how, reader: g, key: key}
+	ended := &EndedRequest{Ending: Ending{Request: r, How: how}, reader: g, key: key}
 	if history.Last != nil && history.Last.Header.Key() == key {
 		ended.EventSequence = history.Last.Header.Sequence
 	}

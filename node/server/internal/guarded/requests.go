@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
@@ -85,6 +87,50 @@ func (g *Reader) Ended(ctx context.Context, request uint64) (gates.Request, stri
 		return gates.Request{}, "", cmp.Or[error](err, nodeapi.NoRequest(request))
 	}
 	return r, how, nil
+}
+
+// OwnEnded returns up to most of the requests that the caller has made since a time, and that have ended. The newest is first.
+// Requesters may always know that, even if they can't read entries. It stops at lost entries.
+func (g *Reader) OwnEnded(ctx context.Context, since time.Time, most int) (all []Ending, _ error) {
+	own := chain.Filter{
+		Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate, Principal: g.Caller(ctx).Principal, TimeFrom: since.UnixNano(),
+	}
+	view := g.View()
+	for record, err := range g.node.Scan(ctx, own, 0, view.Head().Size, true) {
+		if isLost(err) || len(all) == most {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if _, pending := view.Gates().Request(record.Sequence); pending {
+			continue
+		}
+		e, err := g.endingOf(ctx, &record)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, e)
+	}
+	return all, nil
+}
+
+// endingOf returns the ending of the request with an entry.
+func (g *Reader) endingOf(ctx context.Context, request *chain.Record) (e Ending, err error) {
+	h, err := chain.DecodeHeader(request.Header)
+	if err != nil {
+		return e, err
+	}
+	if e.Request, e.How, err = g.Ended(ctx, request.Sequence); err != nil {
+		return e, err
+	}
+	e.Opened = h.Time
+	key := chain.Key{Workspace: e.Request.Workspace, Source: e.Request.Source, ID: e.Request.ID}
+	last, err := unguarded.Entries{Node: g.node}.EntryWith(ctx, key)
+	if last != nil && last.Header.Key() == key {
+		e.EventSequence = last.Header.Sequence
+	}
+	return e, err
 }
 
 // EndedError returns the error for a request that isn't pending. It says how the request ended, if the caller may know.
