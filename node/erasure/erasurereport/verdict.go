@@ -62,6 +62,9 @@ const (
 
 const dateFormat = "2 January 2006"
 
+// dayOf returns a date for a sentence. It names the zone, since the reader's own date can differ.
+func dayOf(t time.Time) string { return t.UTC().Format(dateFormat) + " (UTC)" }
+
 // Redacted reports whether the chain has all redactions that it will get, and at least one. Judge then needs the copies.
 func Redacted(e *api.Erasure) bool {
 	finished := e.State == api.ErasureDone || e.State == api.ErasurePreview && e.ToErase == 0
@@ -121,7 +124,7 @@ func undatedText(e *api.Erasure) string {
 	if e.Redacted.IsZero() || e.Later > 0 { // the summary then has the date already
 		return unknown
 	}
-	return " The erasure ran on " + e.Redacted.Format(dateFormat) + "." + unknown
+	return " The erasure ran on " + dayOf(e.Redacted) + "." + unknown
 }
 
 // Deleted returns when the last member had deleted the payloads, if all have. gone is as in Copies.
@@ -134,7 +137,7 @@ func Deleted(gone []time.Time) (last time.Time, confirmed bool) {
 
 func (b Backups) text(deleted time.Time) string {
 	if b.Keep > 0 {
-		return "The due date for deleting the last known backup with the payloads is " + b.Until(deleted).Format(dateFormat) + "."
+		return "The due date for deleting the last known backup with the payloads is " + dayOf(b.Until(deleted)) + "."
 	}
 	if b.Obstacle == BackupsDeleted {
 		return string(b.Obstacle)
@@ -145,7 +148,7 @@ func (b Backups) text(deleted time.Time) string {
 
 // SelectorText says until when an erasure's selector is remembered, and why.
 func SelectorText(until time.Time) string {
-	return "The ledger keeps the search terms, encrypted, until " + until.UTC().Format(dateFormat) +
+	return "The ledger keeps the search terms, encrypted, until " + dayOf(until) +
 		". If a sender restores a matching event that a recovery has lost, it is recorded without its payload and names."
 }
 
@@ -168,7 +171,7 @@ func finished(e *api.Erasure) *api.ErasureVerdict {
 		summary = "The payload of " + which + " is erased from every node."
 	}
 	if e.Later > 0 && !e.Redacted.IsZero() {
-		summary += fmt.Sprintf(" This erasure ran on %s. A later request erased %s of the entries.", e.Redacted.Format(dateFormat), plural.Grouped(e.Later))
+		summary += fmt.Sprintf(" This erasure ran on %s. A later request erased %s of the entries.", dayOf(e.Redacted), plural.Grouped(e.Later))
 	}
 	if !e.SelectorUntil.IsZero() {
 		summary += " " + SelectorText(e.SelectorUntil)

@@ -79,3 +79,20 @@ func TestInHeader(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryDateNamesItsZone(t *testing.T) {
+	late := time.Date(2027, 3, 2, 0, 30, 0, 0, time.FixedZone("Berlin", 3600))
+	for _, e := range []api.Erasure{{Later: 1}, {SelectorUntil: late}} {
+		e.State, e.Entries, e.Erased, e.Redacted = api.ErasureDone, 3, 3, late
+		e.Kinds = []api.ErasureKind{{Kind: "chart.view", Count: 3, Erased: 3, FirstHappened: late, LastHappened: late}}
+		Judge(&e, Copies{Gone: []time.Time{late}, Undated: e.Later == 0, Backups: Backups{Keep: 48 * time.Hour}})
+		page, err := Confirmation(&e, late)
+		if err != nil {
+			t.Fatal(err)
+		}
+		zoned := strings.Count(page, "2027 (UTC)") + strings.Count(page, "2027, 23:30 UTC") + strings.Count(page, "happened (UTC)")
+		if dates := strings.Count(page, "March 2027"); dates < 4 || zoned != dates || strings.Contains(page, "2 March") {
+			t.Errorf("%d of %d dates name their zone:\n%s", zoned, dates, page)
+		}
+	}
+}
