@@ -22,6 +22,8 @@ type Live struct {
 	Faults   []LiveFault `json:"faults"`
 	Timeline []Moment    `json:"timeline"`
 	Probes   Probes      `json:"probes"`
+	// Recorded is the number of faults in the scenario.
+	Recorded int `json:"recorded"`
 }
 
 // LiveNode is a node in Live.
@@ -139,6 +141,7 @@ func (s *session) live() Live {
 	defer s.mu.Unlock()
 	s.watch()
 	out.Command = s.command
+	out.Recorded = len(s.script.steps)
 	out.Cut = s.timeline.last.Cut
 	out.Bad = s.timeline.last.Bad
 	out.Timeline = append([]Moment{}, s.timeline.moments...)

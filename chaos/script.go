@@ -107,6 +107,14 @@ func (s *script) add(st step) {
 	s.steps = append(s.steps, st)
 }
 
+// restart forgets the faults that have ended. Those in effect begin again at now.
+func (s *script) restart(now time.Time) {
+	s.steps = slices.DeleteFunc(s.steps, func(st step) bool { return !st.until.IsZero() })
+	for i := range s.steps {
+		s.steps[i].at = now
+	}
+}
+
 // file returns the script as a scenario. Faults that are still in effect end at now.
 func (s *script) file(now time.Time) ([]byte, error) {
 	if len(s.steps) == 0 {
@@ -133,7 +141,7 @@ func (s *script) file(now time.Time) ([]byte, error) {
 		offsets[at] = end
 	}
 	file := fmt.Appendf(nil, "title: Lab session of %s\nabout: Saved from a lab. Waits of more than %v were shortened.\nnodes: %d\nlength: %v\nsteps:\n",
-		steps[0].at.Format("2 January 2006, 15:04"), longestWait, s.nodes, end+leadOut)
+		steps[0].at.Format("2 January 2006, 15:04 MST"), longestWait, s.nodes, end+leadOut)
 	for _, st := range steps {
 		file = fmt.Appendf(file, "- {at: %v, do: %q", offsets[st.at], st.action)
 		if lasts := offsets[st.until] - offsets[st.at]; lasts > 0 {

@@ -145,11 +145,26 @@ func (s *session) obey(ctx context.Context, request io.Reader) (string, error) {
 	return text, err
 }
 
+// newScenario is the action that restarts the script. It changes nothing in the cluster.
+const newScenario = "new scenario"
+
+// act carries out an action of the API.
+func (s *session) act(ctx context.Context, action string) (string, error) {
+	if action != newScenario {
+		return s.obey(ctx, strings.NewReader(action))
+	}
+	s.notice()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.script.restart(time.Now())
+	return "began a new scenario", nil
+}
+
 // once carries out an action, unless a recent request had the same ID. "" is no ID. It completes
 // the action even if ctx ends: the caller may be the node that the action kills.
 func (s *session) once(ctx context.Context, id, action string) (string, error) {
 	ctx = context.WithoutCancel(ctx)
-	mine := &answer{id, action, sync.OnceValues(func() (string, error) { return s.obey(ctx, strings.NewReader(action)) })}
+	mine := &answer{id, action, sync.OnceValues(func() (string, error) { return s.act(ctx, action) })}
 	s.mu.Lock()
 	if i := slices.IndexFunc(s.answers, func(a *answer) bool { return a.id == id }); i >= 0 {
 		mine = s.answers[i]

@@ -55,6 +55,26 @@ func TestSessionAsScenario(t *testing.T) {
 	}
 }
 
+func TestNewScenarioKeepsOnlyFaultsInEffect(t *testing.T) {
+	_, c := running(t, 3)
+	s := newSession(c, nil)
+	for _, words := range []string{"isolate n1", "heal", "kill n3"} {
+		mustDo(t, c, words)
+		s.notice()
+	}
+	if _, err := s.once(t.Context(), "a", newScenario); err != nil {
+		t.Fatal(err)
+	}
+	file, err := s.script.file(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	scenario, err := ParseScenario(file)
+	if err != nil || len(scenario.Steps) != 1 || scenario.Steps[0].Do != "kill n3" {
+		t.Errorf("got %v:\n%s", err, file)
+	}
+}
+
 // TestSessionKeepsRoles saves a session in which n1 led, and plays it on a cluster in which n3 leads.
 func TestSessionKeepsRoles(t *testing.T) {
 	_, c := running(t, 3)
