@@ -120,9 +120,10 @@ types: js-check ## check the types of Python, of JavaScript, and of Go for Windo
 	mypy --strict --ignore-missing-imports --cache-dir /dev/null test/openapi/*.py test/mcp/*.py
 	$(LAZYGC) $(GO) run ./scripts/platforms windows/amd64 darwin/arm64
 
-js-check: test/js/node_modules ## check the format and types of the console, the JavaScript package and examples/documents (needs tsc and npm)
+js-check: test/js/node_modules ## check the format and types of the console, the JavaScript package and examples/documents, and run the console's unit tests (needs tsc and npm)
 	@scripts/require.sh tsc
 	tsc -p node/server/console
+	node --test node/server/console/unit/*.test.js
 	node js/prepare.js
 	test/js/node_modules/.bin/biome ci --error-on-warnings
 	test/js/node_modules/.bin/tsc -p test/js

@@ -156,6 +156,8 @@ declare namespace v1 {
 		name: string;
 		grants?: { role: string; scope?: string; grantedBy?: string; expiresUnixNano?: string }[];
 		teams?: string[];
+		mayIssueToken?: boolean;
+		mayRevokeToken?: boolean;
 		tokens?: Token[];
 		keys?: { id: string; revoked?: boolean; sequence?: string }[];
 		suspensions?: { scope?: string; rule?: string; untilUnixNano?: string }[];
@@ -203,5 +205,5 @@ type Act = {
 /** title takes the place of the act's own text for the end, and report follows it. */
 type ActResult = { sequence?: string; warning?: string; title?: string; report?: HTMLElement };
 
-/** use has the tokens' last use, by ID. */
-type People = { all: v1.Principal[]; use: Map<string, v1.Token>; reload: () => Promise<void> };
+/** use has the tokens' last use, by ID. If partial is set, some people and tokens are hidden. */
+type People = { all: v1.Principal[]; partial: boolean; use: Map<string, v1.Token>; reload: () => Promise<void> };

@@ -51,6 +51,7 @@ type Live = {
 	bad?: Record<string, string[]>;
 	faults: Fault[];
 	timeline: Moment[];
+	recorded: number;
 	probes: Probes;
 };
 

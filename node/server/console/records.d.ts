@@ -174,6 +174,8 @@ type PeriodChange = { what: string; for?: string; remove?: boolean };
 /** The policy in force with some changes. One proposal can have several, since amendments exclude each other. */
 type Draft = {
 	policy: string;
+	/** The same policy as a file. */
+	document: string;
 	fromRevision: number;
 	changes: (PeriodChange & { warning?: string })[];
 };
@@ -201,6 +203,8 @@ type Item = {
 	/** Such as "request", if the entry only tells about an event of that kind. */
 	role: string;
 	by: string;
+	/** Why the entry has no payload any more, such as "Erased", or "". */
+	gone: string;
 	fields: ItemField[];
 };
 

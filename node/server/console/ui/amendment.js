@@ -15,12 +15,46 @@ import { failure, loading, notAllowed } from "./states.js";
 export function amendment(canonicalPolicyBase64, signal, request) {
 	const root = h("div", { class: "amendment" }, loading("Comparing the policies"));
 	const compare = async () => {
-		const policy = new Blob([Uint8Array.from(atob(canonicalPolicyBase64), (c) => c.charCodeAt(0))]);
-		const checked = await upload("/v1/policy/check", { canonical: true }, policy, signal, (r) => r.json());
+		const checked = await check(canonicalPolicyBase64, undefined, signal);
 		root.replaceChildren(...consequences(checked, changesPeriods(checked) && previewDeletion({ request }, signal), signal));
 	};
 	compare().catch((error) => patch(root, failure(error, "The policies couldn't be compared")));
 	return root;
+}
+
+/**
+ * Is like amendment, for a request that has ended. It compares with the policy that was in force when the request was made.
+ * @param {string} canonicalPolicyBase64 @param {AbortSignal} signal @param {number} request
+ */
+export function endedAmendment(canonicalPolicyBase64, signal, request) {
+	const root = h("div", { class: "amendment" }, loading("Comparing the policies"));
+	check(canonicalPolicyBase64, request, signal).then(
+		(checked) => patch(root, differenceSection("The proposed change", checked)),
+		(error) => patch(root, failure(error, "The policies couldn't be compared")),
+	);
+	return root;
+}
+
+/** @param {string} canonicalBase64 @param {number | undefined} at @param {AbortSignal} signal @returns {Promise<CheckedPolicy>} */
+function check(canonicalBase64, at, signal) {
+	const policy = new Blob([Uint8Array.from(atob(canonicalBase64), (c) => c.charCodeAt(0))]);
+	return upload("/v1/policy/check", { canonical: true, at }, policy, signal, (r) => r.json());
+}
+
+/** @param {string} title @param {CheckedPolicy} checked */
+function differenceSection(title, { from_revision, differences = [] }) {
+	const line = (/** @type {"del" | "ins"} */ tag, /** @type {string} */ path, /** @type {string | undefined} */ value) =>
+		value !== undefined && h(tag, null, tag === "del" ? "− " : "+ ", visible(path), ": ", h("b", null, visible(value)));
+	return h(
+		"section",
+		null,
+		h("h3", null, `${title} `, h("small", null, `from policy ${from_revision}`)),
+		h(
+			"pre",
+			{ class: "diff" },
+			differences.map((d) => [line("del", d.path, d.from_words ?? d.from), line("ins", d.path, d.to_words ?? d.to)]),
+		),
+	);
 }
 
 /** @param {{path: string}} difference */
@@ -33,7 +67,8 @@ export const changesPeriods = ({ differences = [] }) => differences.some(ofPerio
  * Returns a valid policy's differences, the payloads that it would delete, and the verdicts that it would have changed.
  * @param {CheckedPolicy} checked @param {Promise<Preview> | false} deletion @param {AbortSignal} signal
  */
-export function consequences({ canonical, from_revision, differences }, deletion, signal) {
+export function consequences(checked, deletion, signal) {
+	const { canonical, from_revision, differences } = checked;
 	if (!differences)
 		return [
 			h(
@@ -43,20 +78,7 @@ export function consequences({ canonical, from_revision, differences }, deletion
 				h("p", null, `This is the same as policy ${from_revision}, which is in force.`),
 			),
 		];
-	const line = (/** @type {"del" | "ins"} */ tag, /** @type {string} */ path, /** @type {string | undefined} */ value) =>
-		value !== undefined && h(tag, null, tag === "del" ? "− " : "+ ", visible(path), ": ", h("b", null, visible(value)));
-	const sections = [
-		h(
-			"section",
-			null,
-			h("h3", null, "What would change ", h("small", null, `from policy ${from_revision}`)),
-			h(
-				"pre",
-				{ class: "diff" },
-				differences.map((d) => [line("del", d.path, d.from_words ?? d.from), line("ins", d.path, d.to_words ?? d.to)]),
-			),
-		),
-	];
+	const sections = [differenceSection("What would change", checked)];
 	if (deletion) sections.push(deletionSection(deletion));
 	if (differences.every(ofPeriod)) return sections; // periods change no verdict
 	return [

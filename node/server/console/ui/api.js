@@ -32,7 +32,7 @@ function withQuery(path, query) {
 async function call(path, options, repeatable) {
 	/** @param {Response} response */
 	const read = (response) => {
-		showWarnings(response);
+		showWarnings(response, !repeatable);
 		return options.read(response);
 	};
 	for (;;) {

@@ -166,9 +166,24 @@ function refresh() {
 	}
 }
 
+/**
+ * Makes a double click, or a held Enter, press a button once. The second press would repeat a change, or hit the button that has
+ * taken the first one's place.
+ * @param {MouseEvent | KeyboardEvent} event
+ */
+function pressOnce(event) {
+	const repeats = event instanceof KeyboardEvent ? event.repeat && event.key === "Enter" : event.detail > 1;
+	if (!repeats || !(event.target instanceof Element) || !event.target.closest("button, [role=button]")) return;
+	event.preventDefault();
+	event.stopPropagation();
+}
+
+addEventListener("click", pressOnce, true);
+addEventListener("keydown", pressOnce, true);
 const waiting = main.appendChild(h("section", { class: "view" }, loading("Connecting")));
 document.querySelector(".skip")?.addEventListener("click", () => main.focus());
 addEventListener("hashchange", navigate);
 changes.addEventListener("change", refresh);
+const tokenGiven = location.hash.startsWith("#token=");
 navigate();
-connect();
+connect(tokenGiven);

@@ -5,6 +5,7 @@ import { h, icon, patch } from "./dom.js";
 import { permanentNote } from "./permanent.js";
 import { failure, loading, remarks, state } from "./states.js";
 import { refresh } from "./views/inbox-docket.js";
+import { followRequest } from "./views/inbox-ended.js";
 
 /**
  * Opens a dialog. It closes when the address changes.
@@ -115,7 +116,9 @@ export function confirmation(dialog, change) {
 		),
 	);
 
-	warned.before(permanentNote(controls.querySelectorAll("input:not([type=checkbox])")));
+	const note = permanentNote(controls.querySelectorAll("input:not([type=checkbox])"));
+	warned.before(note);
+	reason.onfocus = () => note.scrollIntoView({ block: "nearest" });
 
 	/** @param {Event} event */
 	function forgetWarning({ target }) {
@@ -164,10 +167,12 @@ export const outcome = (title, ...text) => h("div", { role: "status" }, state(ti
 function awaitsApproval(error, later) {
 	if (!(error instanceof ApiError && error.code === "escalated")) throw error;
 	refresh();
-	return outcome(
-		"This needs approval",
+	const text = h(
+		"p",
+		null,
 		`${later} once `,
 		h("a", { href: `#inbox/${error.sequence}` }, `request ${error.sequence}`),
 		" is approved. That page says who can approve it, and whether a delay follows.",
 	);
+	return h("div", { role: "status" }, followRequest(error.sequence, state("This needs approval", text)));
 }

@@ -37,7 +37,7 @@ export const deletable = (e) => (e.workspace === "system" ? Boolean(e.beside) : 
  * Yields the pages of a listing, with each entry's JSON text. By default, they show what the node has, so they need no leader.
  * @param {Query} query @param {AbortSignal} signal
  * @returns {AsyncGenerator<{texts: string[], size: number, scanned: number, total: number, last: boolean, partial: boolean, notice: string,
- *   undecided: number}>}
+ *   undecided: number, columns: string[], rows: string[][]}>}
  */
 export async function* pages(query, signal) {
 	for (let token = ""; ; ) {
@@ -55,6 +55,8 @@ export async function* pages(query, signal) {
 			partial: page.get("partial") === "true",
 			notice,
 			undecided,
+			columns: JSON.parse(page.get("columns") ?? "[]"),
+			rows: JSON.parse(page.get("rows") ?? "[]"),
 		};
 		if (!token) return;
 	}

@@ -7,6 +7,7 @@ import { fileName } from "./files.js";
 import { entryLink, fullTime, number, plural } from "./format.js";
 import { headingFields, withHeading } from "./letter.js";
 import { failure, loading } from "./states.js";
+import { withTimes } from "./statement.js";
 
 /**
  * Returns the number by which people know an erasure.
@@ -45,7 +46,7 @@ function copies({ members, searched, archives = [], outOfReach = [] }, verdict) 
 			...archives.map((a) => [`archive ${visible(a.location)}: `, a.done ? "erased" : pending(a.problem ?? "")]),
 		]),
 		points("Out of reach", [
-			...outOfReach.map(prose),
+			...outOfReach.map(withTimes),
 			...(searched ? [] : ["the disks of removed nodes, state that nodes have set aside, and destinations of forwarded entries"]),
 			"backups, exports and copies of a node's disk made before that node erased the payloads",
 			"audit reports and extracts made before the erasure",

@@ -48,20 +48,29 @@ export function date(when) {
 	return typeof when === "string" && /^\d+$/.test(when) ? new Date(Number(when) / 1e6) : new Date(when);
 }
 
+/** @param {Date} d */
+const isToday = (d) => d.toDateString() === new Date().toDateString();
+
 /**
  * Returns a time in the reader's zone, with UTC on hover. The date is shown unless it is today.
- * @param {Date | string} when
+ * @param {Date | string} when @param {boolean} dated  Show today's date too.
  */
-export function time(when) {
+export function time(when, dated = false) {
 	const [d, now] = [date(when), new Date()];
 	const year = d.getFullYear() === now.getFullYear() ? "" : ` ${d.getFullYear()}`;
-	const prefix = d.toDateString() === now.toDateString() ? "" : `${d.getDate()} ${d.toDateString().slice(4, 7)}${year}, `;
+	const prefix = isToday(d) && !dated ? "" : `${d.getDate()} ${d.toDateString().slice(4, 7)}${year}, `;
 	return h(
 		"time",
 		{ datetime: d.toISOString(), title: d.toISOString().replace("T", " ").replace("Z", " UTC") },
 		prefix + d.toTimeString().slice(0, 8),
 	);
 }
+
+/**
+ * Returns the two ends of a period. If one needs a date, both have theirs.
+ * @param {Date[]} ends
+ */
+export const times = (...ends) => ends.map((d) => time(d, !ends.every(isToday)));
 
 /**
  * Returns "38 s", "12 min", "23 h" or "6 days".

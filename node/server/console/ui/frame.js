@@ -4,8 +4,8 @@ import { keepToken } from "./device.js";
 import { h, patch, prose, visible } from "./dom.js";
 import { ago, duration, list, number, plural, sentence, short, time } from "./format.js";
 import { removeKey } from "./keys.js";
-import { clearAddress, clearStorage } from "./owner.js";
-import { askForToken, check, limited, nodeName, roles, session, signOut } from "./session.js";
+import { abandonTab, clearAddress, clearStorage } from "./owner.js";
+import { askForToken, check, forgetCaller, limited, nodeName, roles, session } from "./session.js";
 
 /** @param {string} selector */
 const part = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
@@ -135,10 +135,10 @@ tabs.onmessage = (/** @type {MessageEvent} */ { data }) => data === session.me?.
 
 /** Reloads the page without the token, so that nothing of the caller's data remains in it. */
 function close() {
-	signOut();
+	forgetCaller();
 	clearStorage();
 	clearAddress();
-	location.reload();
+	abandonTab();
 }
 
 /** Signs out, and removes the token and the key from this device. */

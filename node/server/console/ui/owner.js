@@ -1,6 +1,6 @@
 // Keeps what one user leaves in a tab from the next: drafts in memory, choices in the session storage, and searches in the history.
 
-import { session } from "./session.js";
+import { changes, origins, session } from "./session.js";
 
 /** Names the caller and the cluster. */
 export const owner = () => `${session.me?.chainId} ${session.me?.principal.name}`;
@@ -50,9 +50,41 @@ addEventListener("pageshow", ({ persisted }) => {
 	if (persisted && sessionStorage.getItem("owner") !== pageOwner) reload();
 });
 
-/** Empties the page at once, and reloads it. */
-function reload() {
+/** Empties the page at once, and loads it again. */
+async function reload() {
 	reloading = true;
 	document.querySelector("main")?.replaceChildren();
-	location.reload();
+	if (!(await reopen())) location.reload();
+}
+
+/** Loads the page again after a sign-out. If no node can serve it, it drops what is on screen, and the next sign-in reloads it. */
+export async function abandonTab() {
+	reloading = true;
+	for (const element of document.querySelectorAll("main > :not(:has(.sign-in)), .warnings > *, .top .count")) element.remove();
+	if (await reopen()) return;
+	pageOwner = "nobody";
+	reloading = false;
+	changes.dispatchEvent(new Event("change"));
+}
+
+/** Loads the page from its own node or, if that has failed, from another. It returns false if none answers. */
+async function reopen() {
+	const own = serves(location.origin);
+	const other = Promise.any(origins().map(serves)).catch(() => "");
+	const origin = await own.catch(() => other);
+	if (origin === location.origin) location.reload();
+	else if (origin) location.replace(`${origin}/ui/#${new URLSearchParams({ token: session.token, to: location.hash.slice(1) })}`);
+	return Boolean(origin);
+}
+
+/**
+ * Returns an origin once it has served a file of the console.
+ * @param {string} origin
+ */
+async function serves(origin) {
+	const patience = new AbortController();
+	setTimeout(() => patience.abort(), 2500);
+	const response = await fetch(`${origin}/ui/icon.svg`, { cache: "no-store", signal: patience.signal });
+	if (!response.ok) throw new Error(`${origin} answers with status ${response.status}`);
+	return origin;
 }

@@ -66,6 +66,13 @@ export const hasRole = (...wanted) => Boolean(session.me?.open) || roles().some(
 export const hasFullRole = (...wanted) =>
 	Boolean(session.me?.open || session.me?.principal.grants?.some((g) => !g.scope && wanted.includes(g.role)));
 
+/**
+ * Reports whether the caller has a role for all of the cluster's own acts, such as suspensions and amendments.
+ * @param {string} role
+ */
+export const governsAs = (role) =>
+	hasFullRole(role) || Boolean(session.me?.principal.grants?.some((g) => g.role === role && g.scope === "workspace=system"));
+
 /** Returns the workspaces to which all of the caller's roles are limited, or null if the caller's rights go further. */
 export function workspaces() {
 	const { grants, teams } = session.me?.principal ?? {};
@@ -215,6 +222,12 @@ export function signOut(error = null) {
 	change({ state: "signed-out", token: "", error: token ? error : null });
 }
 
+/** Signs out at the caller's own wish. Unlike after a refusal, the form then offers no way to continue. */
+export function forgetCaller() {
+	session.me = null;
+	signOut();
+}
+
 /** Shows the sign-in form to a caller whom the node serves without a token. */
 export async function askForToken() {
 	await checking;
@@ -236,10 +249,15 @@ const borrowToken = () =>
 		setTimeout(resolve, 500, "");
 	});
 
-/** Starts the checks. A tab without a valid token makes none, since the chain records each refusal. */
-export async function connect() {
-	const kept = session.token || (await keptToken()) || (location.hash.startsWith("#inbox/") ? await borrowToken() : "");
-	session.token ||= kept;
+/**
+ * Starts the checks. A tab without a valid token makes none, since the chain records each refusal.
+ * @param {boolean} given  The address has named the token. It is empty after a sign-out on another node's page.
+ */
+export async function connect(given) {
+	if (!given && !session.token) {
+		const kept = (await keptToken()) || (location.hash.startsWith("#inbox/") ? await borrowToken() : "");
+		session.token ||= kept;
+	}
 	const tick = () => session.state !== "signed-out" && !document.hidden && check();
 	setInterval(tick, 1000);
 	document.addEventListener("visibilitychange", tick);

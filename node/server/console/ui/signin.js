@@ -25,7 +25,7 @@ export function stayBox(signedIn) {
  * Returns the token in pasted text, which may have a header's name or quotes around it.
  * @param {string} text
  */
-export const tokenIn = (text) => text.match(/exo_[\w.~-]+/)?.[0] ?? "";
+export const tokenIn = (text) => text.match(/exo_[\w.~-]*/)?.[0] ?? "";
 
 /** Returns the sign-in form. */
 export function signInForm() {

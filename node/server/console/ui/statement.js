@@ -23,8 +23,11 @@ export function capitalised(text) {
 	);
 }
 
-/** @param {string} text */
-function withTimes(text) {
-	const parts = text.split(/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)/);
+/**
+ * Returns a text with its times in the reader's zone.
+ * @param {string} text
+ */
+export function withTimes(text) {
+	const parts = text.split(/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/);
 	return parts.flatMap((part, i) => (i % 2 && Date.parse(part) ? [time(part)] : prose(part)));
 }

@@ -4,6 +4,7 @@ import { ApiError, aborted } from "./api.js";
 import { h, prose, visible } from "./dom.js";
 import { list, plural, sentence } from "./format.js";
 import { roles, session } from "./session.js";
+import { withTimes } from "./statement.js";
 
 /**
  * Returns a heading with details, as for an empty list.
@@ -60,12 +61,13 @@ export const narrowed = (things) => h("p", { class: "narrowed" }, `${things} tha
 export function failure(error, title = "That didn't work") {
 	if (aborted(error)) return null;
 	if (!(error instanceof ApiError)) console.error(error);
-	const { message, hint } = /** @type {ApiError} */ (error);
+	const { message, hint, field } = /** @type {ApiError} */ (error);
+	const layOut = field?.endsWith("time_to") ? withTimes : prose; // the reader has typed it in their own zone
 	return h(
 		"div",
 		{ class: "state", role: "alert" },
 		h("h3", { class: "alarm" }, title),
-		h("p", null, prose(sentence(message, false)), hint && [" ", prose(sentence(hint))]),
+		h("p", null, layOut(sentence(message, false)), hint && [" ", prose(sentence(hint))]),
 	);
 }
 

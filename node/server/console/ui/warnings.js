@@ -1,4 +1,5 @@
-// Shows the node's warnings about the reader's changes, in the frame. They stay until the reader dismisses them.
+// Shows the node's warnings about the reader's changes, in the frame. They stay until the reader dismisses them, or makes
+// another change, which may have ended their cause. The Overview lists those that still apply.
 
 import { h, patch } from "./dom.js";
 import { statement } from "./statement.js";
@@ -11,13 +12,19 @@ const region = /** @type {HTMLElement} */ (document.querySelector(".warnings"));
  */
 const shown = new Set();
 
+/** Whether the reader has used the page since the last warning. */
+let readerActed = false;
+for (const name of ["click", "submit"]) addEventListener(name, () => (readerActed = true), true);
+
 /**
  * Shows the warnings of a response, if it has any.
- * @param {Response} response
+ * @param {Response} response @param {boolean} changed  The call has changed something.
  */
-export function showWarnings(response) {
+export function showWarnings(response, changed) {
+	if (changed && readerActed) clear();
 	const joined = response.headers.get("Exonode-Warning");
 	if (!joined) return;
+	readerActed = false;
 	// Browsers join a header's values with commas. Each warning has commas too, but ends with a full stop.
 	for (const warning of joined.split(/(?<=\.), /)) shown.add(warning);
 	patch(
@@ -34,8 +41,12 @@ function item(warning) {
 	return h("li", null, h("strong", null, claim, "."), " ", details);
 }
 
-function dismiss() {
+function clear() {
 	shown.clear();
 	patch(region);
+}
+
+function dismiss() {
+	clear();
 	document.querySelector("main")?.focus();
 }

@@ -45,7 +45,7 @@ th, small { font-size: 0.85rem; }
 `;
 
 /** @param {string} day  Such as "2026-03-01". */
-const longDay = (day) => new Date(`${day}T00:00`).toLocaleDateString("en-GB", { dateStyle: "long" });
+export const longDay = (day) => new Date(`${day}T00:00`).toLocaleDateString("en-GB", { dateStyle: "long" });
 
 /** @param {URLSearchParams} search */
 function scope(search) {
@@ -77,10 +77,10 @@ export function omissions({ items, undecided, partial }, choices) {
  */
 export function accessPage(search, found, choices, heading) {
 	const listed = found.items.filter((item) => choices.showing(item) !== "none");
-	const detailed = listed.some((item) => item.group === "other" || choices.fields(item).length > 0);
+	const detailed = listed.some((item) => item.group === "other" || item.gone || choices.fields(item).length > 0);
 	const titles = ["When", "What", choices.namesActors && "By whom", detailed && "What was recorded"];
 	/** @param {Item} item */
-	const isWithheld = (item) => item.group !== "other" && item.fields.length > 0 && choices.fields(item).length === 0;
+	const isWithheld = (item) => item.group !== "other" && !item.gone && item.fields.length > 0 && choices.fields(item).length === 0;
 	const rows = listed.map((item) =>
 		h(
 			"tr",
@@ -94,6 +94,7 @@ export function accessPage(search, found, choices, heading) {
 					null,
 					item.group === "other" && h("i", null, "You appear in an entry about someone or something else."),
 					choices.fields(item).map((field) => h("div", null, fieldLine(field))),
+					item.gone && h("div", null, h("i", null, item.gone)),
 					isWithheld(item) && h("i", null, "Not shown"),
 				),
 		),

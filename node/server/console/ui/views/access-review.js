@@ -97,6 +97,7 @@ export function review(root, choices, add, { changed, scrolled }) {
 		const kept = new Set(choices.fields(item));
 		const struck = (/** @type {ItemField} */ field) => choices.showing(item) !== "none" && !kept.has(field);
 		const lines = item.fields.map((field) => h("div", null, struck(field) ? h("s", null, fieldLine(field)) : fieldLine(field)));
+		if (item.gone) lines.push(h("div", null, h("i", null, item.gone)));
 		const text = lines.map((line) => line.textContent).join(", ");
 		const end = h("div", { class: "end" });
 		if (text.length <= maxUnfolded) return [...lines, end];

@@ -97,7 +97,8 @@ function itemOf(json, sought) {
 	const subject = event.subject || String(e.extra.extensions?.subject ?? "");
 	const sender = e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`);
 	const group = groupOf(subject, actorOf(e), sought);
-	const fields = fieldsOf(e, json);
+	const gone = whyGone(e);
+	const fields = gone ? [] : fieldsOf(e, json);
 	return {
 		sequence: e.sequence,
 		id: e.id,
@@ -107,8 +108,16 @@ function itemOf(json, sought) {
 		kind: event.kind,
 		role: event.kind === e.kind ? "" : roleWords[e.kind],
 		by: actorOf(e) || `Not stated (sent by ${sender})`,
+		gone,
 		fields: [...(subject && group !== "own" ? [{ name: "subject", path: "subject", text: subject }] : []), ...fields],
 	};
+}
+
+/** @param {Entry} e */
+function whyGone({ payload }) {
+	if (payload.lost) return "Lost";
+	if (payload.expired) return "Expired";
+	return payload.redacted ? "Erased" : "";
 }
 
 /**
@@ -117,8 +126,6 @@ function itemOf(json, sought) {
  */
 function fieldsOf(e, json) {
 	const whole = (/** @type {string} */ text) => (text ? [{ name: "", path: "", text }] : []);
-	if (e.payload.lost) return whole("(lost)");
-	if (e.payload.redacted) return whole(e.payload.expired ? "(expired)" : "(erased)");
 	if (e.workspace === "system" && e.kind in roleWords && !e.beside) return []; // the payload is the cluster's own
 	const { text, form } = content(json, e.beside ? "beside" : "payload");
 	if (form === "base64") return whole("(binary data, which this page can't show)");

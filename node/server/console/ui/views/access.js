@@ -1,16 +1,18 @@
 // The view that answers an access request. Its address is #access?person=…, with an optional workspace, from and until.
 
 import { followDeletions } from "../acts.js";
+import { dayStart } from "../calendar.js";
 import { field, textInput } from "../dialog.js";
 import { h, patch, visible } from "../dom.js";
 import { readers } from "../entries.js";
 import { plural } from "../format.js";
 import { hasRole } from "../session.js";
-import { doubts, failure, loading, narrowed, notAllowed, remarks } from "../states.js";
+import { doubts, failure, loading, narrowed, notAllowed, remarks, state } from "../states.js";
 import { suggestions } from "../suggest.js";
 import { answerPanel } from "./access-answer.js";
 import { rivalIDs } from "./access-ids.js";
 import { recall } from "./access-memory.js";
+import { longDay } from "./access-page.js";
 import { review } from "./access-review.js";
 import { findPerson } from "./access-search.js";
 import { anyOf, pasteLines, personExample, personValue } from "./events-filter.js";
@@ -62,7 +64,9 @@ export function show(root, route, signal) {
 		discard();
 		for (const [name, input] of Object.entries(inputs)) input.value = query.getAll(name).join("\n").replaceAll("\n", "; ");
 		const values = personOf(query).split("\n").filter(Boolean);
+		const [from, until] = [inputs.from.value, inputs.until.value];
 		if (values.length === 0) inputs.person.focus();
+		else if (until && from > until) patch(below, reversed(from, until));
 		else load(workbench(values, add), end.signal);
 	}
 
@@ -120,6 +124,12 @@ export function show(root, route, signal) {
 	return update;
 }
 
+/** @param {string} from @param {string} until */
+function reversed(from, until) {
+	const text = `The first day, ${longDay(from)}, is after the last day, ${longDay(until)}. Swap them, or clear one.`;
+	return h("div", { role: "alert" }, state("The days are in the wrong order", text));
+}
+
 /**
  * Returns the API's parameters. It passes on a day that it can't read, for the node to refuse.
  * @param {URLSearchParams} search @returns {Filter}
@@ -127,9 +137,7 @@ export function show(root, route, signal) {
 function parameters(search) {
 	/** @param {string} name @param {number} daysLater */
 	function midnight(name, daysLater) {
-		const d = new Date(`${search.get(name)}T00:00`);
-		d.setDate(d.getDate() + daysLater);
-		return d.toJSON() ?? search.get(name) ?? "";
+		return dayStart(new Date(`${search.get(name)}T00:00`), daysLater).toJSON() ?? search.get(name) ?? "";
 	}
 	return {
 		person: personOf(search),

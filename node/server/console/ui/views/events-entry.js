@@ -1,7 +1,7 @@
 // One entry of the Events view: its proof, verdict, history, payload and details.
 
 import { followDeletions } from "../acts.js";
-import { getText, poll } from "../api.js";
+import { ApiError, get, getText, poll } from "../api.js";
 import { csvHeader, csvLine } from "../csv.js";
 import { command, copyButton, download, h, icon, patch, visible } from "../dom.js";
 import { about, actorOf, concerns, content, deletable, happened } from "../entries.js";
@@ -100,7 +100,7 @@ function drawEntry(panel, item, text, close, search, signal) {
 			"p",
 			{ class: "buttons" },
 			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.json`, `${text}\n`) }, "Download JSON"),
-			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.csv`, csvHeader, csvLine(text)) }, "Download CSV"),
+			h("button", { type: "button", onclick: (event) => saveCSV(e.sequence, event.currentTarget, signal) }, "Download CSV"),
 		),
 	);
 	const shown = h("div", null, body);
@@ -185,4 +185,17 @@ function details(e, search) {
 			["Hash", [h("code", { title: e.hash }, short(e.hash)), " ", copyButton(e.hash)]],
 		),
 	);
+}
+
+/** @param {number} sequence @param {HTMLElement} button  An error appears below it. @param {AbortSignal} signal */
+async function saveCSV(sequence, button, signal) {
+	const buttons = button.parentElement;
+	buttons?.parentElement?.querySelector(".unsaved")?.remove();
+	try {
+		const { columns, rows } = await get("/v1/entries", { from: sequence, to: sequence + 1, rows: true, consistency: "stale" }, signal);
+		if (!rows) throw new ApiError("not_found", "This node doesn't list the entry", "try again, or download its JSON");
+		download(`entry-${sequence}.csv`, csvHeader(columns), csvLine(rows[0]));
+	} catch (error) {
+		buttons?.after(h("div", { class: "unsaved" }, failure(error, "The download didn't work")));
+	}
 }

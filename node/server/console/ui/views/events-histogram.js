@@ -4,8 +4,9 @@
 // for a search in payloads, the chart may therefore cover only the newest ones, until the reader asks for more.
 
 import { get, poll } from "../api.js";
+import { barEnd, barStart } from "../calendar.js";
 import { canvas, h, patch, svg } from "../dom.js";
-import { number, plural, time } from "../format.js";
+import { number, plural, time, times } from "../format.js";
 import { session } from "../session.js";
 import { advice, doubts, failure } from "../states.js";
 import { breakdown } from "./events-counts.js";
@@ -14,6 +15,12 @@ import { bounds, clockOf, presetLength } from "./events-period.js";
 /** The lengths of bars in seconds, as in the node. Each divides the next. */
 const intervals = [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 10800, 21600, 43200, 86400, 604800, 2419200, 31449600];
 const maxBars = 72;
+
+/**
+ * The parameters that name the reader's zone. They become its present offset if the node doesn't know the name.
+ * @type {Query}
+ */
+let zone = { time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone };
 
 /** @param {number} seconds */
 const at = (seconds) => new Date(seconds * 1000);
@@ -46,14 +53,17 @@ function period(seconds) {
 export function histogram(root, filter, search, signal, narrow, change) {
 	const clock = clockOf(search);
 	const [since, until] = bounds[clock].map((name) => filter[name] ?? "");
-	const offset = -60 * new Date().getTimezoneOffset();
-	const monday = 4 * 86400 - offset;
 	let interval = 1;
 	/**
 	 * By the start of the bar, in Unix seconds.
 	 * @type {Map<number, number>}
 	 */
 	let counts = new Map();
+	/**
+	 * The starts of all periods from the first bar to the last, including the empty ones.
+	 * @type {number[]}
+	 */
+	let places = [];
 	/** The counts cover the sequences [low, high). */
 	let [low, high, complete, loaded, busy] = [0, 0, true, false, false];
 	/** The starts of the bar that the caption describes, and of the one at which a drag began. */
@@ -93,25 +103,37 @@ export function histogram(root, filter, search, signal, narrow, change) {
 	picture.addEventListener("focusout", () => dragging || leave());
 	root.replaceChildren(caption, picture, byName.element, warnings);
 
-	const startOf = (/** @type {number} */ t) => t - ((((t - monday) % interval) + interval) % interval);
-	const length = () => (counts.size ? (Math.max(...counts.keys()) - Math.min(...counts.keys())) / interval + 1 : 0);
+	const endOf = (/** @type {number} */ start) => barEnd(start, interval);
 
 	/** @param {Counted} page */
 	function merge(page) {
 		byName.add(page);
 		undecided += page.undecided ?? 0;
-		const all = [...counts, ...page.buckets.map((b) => [Date.parse(b.start) / 1000, b.count])];
+		// The node's rules for the zone can differ from the browser's, but not by half a day.
+		const margin = page.interval_seconds >= 86400 ? 43200 : 0;
+		const all = [...counts, ...page.buckets.map((b) => [Date.parse(b.start) / 1000 + margin, b.count])];
 		for (const candidate of intervals.filter((n) => n >= Math.max(interval, page.interval_seconds))) {
 			[interval, counts] = [candidate, new Map()];
-			for (const [t, n] of all) counts.set(startOf(t), (counts.get(startOf(t)) ?? 0) + n);
-			if (length() <= maxBars) break;
+			for (const [t, n] of all) {
+				const start = barStart(t, interval);
+				counts.set(start, (counts.get(start) ?? 0) + n);
+			}
+			if (Math.max(...counts.keys()) - Math.min(...counts.keys()) < maxBars * interval) break;
 		}
+		places = [];
+		for (let t = Math.min(...counts.keys()); t <= Math.max(...counts.keys()); t = endOf(t)) places.push(t);
 	}
 
 	/** @param {Query} range @returns {Promise<Counted>} */
-	function count(range) {
-		const query = { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" };
-		return get("/v1/histogram", { ...query, ...extras }, signal);
+	async function count(range) {
+		const query = { ...filter, ...range, ...zone, clock: clock === "event" ? clock : "", consistency: "stale" };
+		try {
+			return await get("/v1/histogram", { ...query, ...extras }, signal);
+		} catch (error) {
+			if (Object(error).field !== "time_zone" || !zone.time_zone) throw error;
+			zone = { utc_offset: -60 * new Date().getTimezoneOffset() };
+			return count(range);
+		}
 	}
 
 	/** Counts the new entries. If they are too many for one request, the chart starts again from them. */
@@ -155,7 +177,7 @@ export function histogram(root, filter, search, signal, narrow, change) {
 
 	/** @param {number} a @param {number} b  The starts of two bars. */
 	function choose(a, b) {
-		narrow(within(Math.min(a, b)).toISOString(), within(Math.max(a, b) + interval).toISOString());
+		narrow(within(Math.min(a, b)).toISOString(), within(endOf(Math.max(a, b))).toISOString());
 	}
 
 	/** @param {number} start */
@@ -175,7 +197,7 @@ export function histogram(root, filter, search, signal, narrow, change) {
 	 */
 	function under({ clientX }) {
 		const i = Math.floor((clientX - picture.getBoundingClientRect().left) / step);
-		return Math.min(...counts.keys()) + Math.max(0, dragging ? Math.min(i, length() - 1) : i) * interval;
+		return places[Math.max(0, dragging ? Math.min(i, places.length - 1) : i)] ?? NaN;
 	}
 
 	/** @param {PointerEvent} event */
@@ -188,7 +210,7 @@ export function histogram(root, filter, search, signal, narrow, change) {
 		const start = under(event);
 		// Capturing earlier would take the click from the bar.
 		if (dragging && start !== anchor) picture.setPointerCapture(event.pointerId);
-		if (start !== pointed) point(start);
+		if (!Object.is(start, pointed)) point(start);
 	}
 
 	/** @param {PointerEvent} event */
@@ -217,28 +239,28 @@ export function histogram(root, filter, search, signal, narrow, change) {
 	}
 
 	/** @param {number} start */
-	const describe = (start) =>
-		`${plural(counts.get(start), "entry")} from ${time(within(start)).textContent} to ${time(within(start + interval)).textContent}`;
+	function describe(start) {
+		const [from, to] = times(within(start), within(endOf(start)));
+		return `${plural(counts.get(start), "entry")} from ${from.textContent} to ${to.textContent}`;
+	}
 
 	const redraw = canvas(picture, signal, (width, height) => {
 		if (!counts.size) return [];
 		const starts = [...counts.keys()].sort((a, b) => a - b);
 		const [first, last, top, base] = [starts[0], starts[starts.length - 1], Math.max(...counts.values()), height - 18];
-		step = Math.min(48, width / length());
-		const x = (/** @type {number} */ t) => ((t - first) / interval) * step;
+		step = Math.min(48, width / places.length);
+		const x = (/** @type {number} */ t) => places.indexOf(t) * step;
 		const stop = counts.has(pointed) ? pointed : last;
 		// A chart of several days has its labels at midnights.
 		const unit = last - first >= 3 * 86400 ? Math.max(interval, 86400) : interval;
 		/** @param {number} t */
 		function label(t) {
 			if (unit < 86400) return time(within(t)).textContent?.replace(unit < 60 ? "" : /:00$/, "");
-			return day(t < Date.parse(since) / 1000 ? within(t) : at(t + 43200)); // bars ignore summer time, so they may start before midnight
+			return day(within(t));
 		}
-		const every =
-			Math.ceil((unit >= 86400 ? 110 : at(first).toDateString() !== new Date().toDateString() ? 140 : 90) / ((step * unit) / interval)) *
-			unit;
-		const ticks = [];
-		for (let t = monday + Math.ceil((first - monday) / unit) * unit; t <= last + interval && x(t) < width - 100; t += every) ticks.push(t);
+		const room = unit >= 86400 ? 110 : at(first).toDateString() !== new Date().toDateString() ? 140 : 90;
+		const every = Math.ceil(room / ((step * unit) / interval));
+		const ticks = places.filter((t) => barStart(t, unit) === t).filter((t, i) => i % every === 0 && x(t) < width - 100);
 		return [
 			starts.map((t) => {
 				const size = Math.max(2, ((base - 2) * (counts.get(t) ?? 0)) / top);
@@ -268,7 +290,8 @@ export function histogram(root, filter, search, signal, narrow, change) {
 		const total = [...counts.values()].reduce((a, b) => a + b, 0);
 		const button = (/** @type {string} */ label, /** @type {() => void} */ onclick) =>
 			h("button", { type: "button", class: "as-link", onclick }, label);
-		const [from, to] = [since, until].map((t) => Date.parse(t) && time(t));
+		const ends = [since, until].map((t) => new Date(t));
+		const [from, to] = ends.every(Number) ? times(...ends) : ends.map((d) => (Number(d) ? time(d) : ""));
 		const last = presetLength(search);
 		const range = last ? [` in the last ${last}`] : [from ? [" from ", from] : "", to ? [from ? " and before " : " before ", to] : ""];
 		patch(

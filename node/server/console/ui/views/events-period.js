@@ -1,6 +1,7 @@
-// The period and the clock of a search. Its address names a preset as last=7d, so that a link stays relative. Times are
+// The period and the clock of a search. Its address names a preset as last=7d or last=yesterday, so that a link stays relative. Times are
 // those at which events happened, unless it has clock=recorded.
 
+import { dayStart } from "../calendar.js";
 import { h, patch } from "../dom.js";
 import { plural } from "../format.js";
 
@@ -10,7 +11,15 @@ export const bounds = { event: ["event_time_from", "event_time_to"], recorded: [
 /** @type {Record<string, number>} */
 const units = { m: 60e3, h: 3600e3, d: 86400e3 };
 
+/** The presets that are days of the calendar, by their distance from today. */
+const days = new Map([
+	["today", 0],
+	["yesterday", -1],
+]);
+
 const presets = {
+	today: "Today",
+	yesterday: "Yesterday",
 	"15m": "Last 15 minutes",
 	"1h": "Last hour",
 	"24h": "Last 24 hours",
@@ -31,13 +40,15 @@ export function clockOf(search) {
 
 /**
  * Returns the API's parameters for a search's preset, as of now. It passes on one that it can't read, for the node to refuse.
- * @param {URLSearchParams} search @returns {Record<string, string>}
+ * @param {URLSearchParams} search @param {Date} now @returns {Record<string, string>}
  */
-export function preset(search) {
+export function preset(search, now = new Date()) {
 	const last = search.get("last") ?? "";
+	const day = days.get(last);
+	if (day !== undefined) return Object.fromEntries(bounds[clockOf(search)].map((name, i) => [name, dayStart(now, day + i).toISOString()]));
 	const [, n, unit] = /^(\d{1,4})([mhd])$/.exec(last) ?? [];
 	if (!unit) return last ? { last } : {};
-	const at = (/** @type {number} */ offset) => new Date(Date.now() + offset).toISOString();
+	const at = (/** @type {number} */ offset) => new Date(now.getTime() + offset).toISOString();
 	// A sender's clock can be years ahead. The end is a day away, so that new events still appear.
 	return clockOf(search) === "event"
 		? { event_time_from: at(-Number(n) * units[unit]), event_time_to: at(units.d) }
@@ -45,7 +56,7 @@ export function preset(search) {
 }
 
 /**
- * Returns "7 days" or "hour" for a search's preset, or "" if it has none or dates override it.
+ * Returns "7 days" or "hour" for a search's preset, or "" if it has none, that is a day, or dates override it.
  * @param {URLSearchParams} search
  */
 export function presetLength(search) {

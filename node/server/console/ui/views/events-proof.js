@@ -13,6 +13,7 @@ import { failure } from "../states.js";
  * @type {Record<string, string>}
  */
 const refusals = {
+	policy: "the text under “Trusted keys” is not a trust file, so paste the whole output of `exonode trust export` there",
 	proof: "its proof doesn't lead to the tree that the voters signed",
 	entry: "it doesn't have the hash that the voters signed",
 	signature: "a signature on the checkpoint is false",
@@ -76,10 +77,11 @@ export function proof(sequence, shown, signal, onresult) {
 			if (!wrong) return draw("", h("h3", null, icon("check"), "Verified in this browser"), steps(result, own !== null), actions);
 			// A missing signature proves nothing: the reader's keys may be out of date.
 			const unproven = ["policy", "quorum"].includes(result.code);
+			const advice = unproven ? " Check that the trusted keys are current." : " Keep the receipt: it is evidence.";
 			draw(
 				"refuted",
 				h("h3", null, icon("cross"), unproven ? "Not verified" : "Don't trust this entry"),
-				h("p", null, sentence(wrong), unproven ? " Check that the trusted keys are current." : " Keep the receipt: it is evidence."),
+				h("p", null, prose(sentence(wrong)), result.code !== "policy" && advice),
 				actions,
 			);
 		} catch (error) {

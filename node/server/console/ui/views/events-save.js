@@ -4,7 +4,7 @@ import { ApiError, stream } from "../api.js";
 import { csvHeader, csvLine } from "../csv.js";
 import { download, h, patch } from "../dom.js";
 import { pages } from "../entries.js";
-import { number, plural } from "../format.js";
+import { fullTime, number, plural } from "../format.js";
 import { doubts, failure, loading, state } from "../states.js";
 
 /** The limits of a download, which the browser builds in memory. */
@@ -18,7 +18,8 @@ const maxBytes = 200e6;
  */
 export async function saveAll(progress, filter, format, files, end) {
 	const stop = () => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, "Stop");
-	const parts = format === "csv" ? [csvHeader] : [];
+	/** @type {string[]} */
+	const parts = [];
 	let [entries, bytes] = [0, 0];
 	let left = 0;
 	try {
@@ -33,11 +34,14 @@ export async function saveAll(progress, filter, format, files, end) {
 			return patch(progress, howToCheck(filter, reached, files));
 		}
 		patch(progress, loading("Collecting entries"), stop());
-		for await (const { texts, scanned, total, notice, undecided } of pages({ ...filter, limit: 1000 }, end.signal)) {
-			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
+		const query = { ...filter, limit: 1000, rows: format === "csv" || undefined };
+		for await (const { texts, columns, rows, scanned, total, notice, undecided } of pages(query, end.signal)) {
+			if (query.rows && parts.length === 0) parts.push(csvHeader(columns));
+			const lines = query.rows ? rows.map(csvLine) : texts.map((text) => `${text}\n`);
+			const part = lines.join("");
 			parts.push(part);
 			left += undecided;
-			[entries, bytes] = [entries + texts.length, bytes + part.length];
+			[entries, bytes] = [entries + lines.length, bytes + part.length];
 			if (entries > maxEntries || bytes > maxBytes) {
 				return patch(
 					progress,
@@ -101,7 +105,9 @@ function howToCheck({ time_from, time_to }, reached, { name, trustName }) {
 		h(
 			"p",
 			null,
-			`It is complete up to ${new Date(reached).toLocaleString()}. `,
+			"It is complete up to ",
+			fullTime(reached),
+			". ",
 			Boolean(time_to) && "Imported events count on the day of the import. ",
 			offline,
 		),

@@ -4,7 +4,7 @@ import { ApiError, rpc } from "../api.js";
 import { h, patch } from "../dom.js";
 import { list, sentence } from "../format.js";
 import { loadKey, sign } from "../keys.js";
-import { askForToken, hasRole, session, tokenless } from "../session.js";
+import { askForToken, governsAs, session, tokenless } from "../session.js";
 import { isMe } from "./inbox-docket.js";
 import { reasonForm } from "./inbox-form.js";
 import { keyLine } from "./inbox-key.js";
@@ -52,7 +52,7 @@ export function decisionForm(sequence, signal) {
 								disabled: !key.ready(),
 								run: (reason) => decideAll("reject", digest || r.digest, reason),
 							},
-							hasRole("judge") &&
+							governsAs("judge") &&
 								r.kind !== "governance.veto" &&
 								!r.veto &&
 								r.state !== "stayed" && { verb: "Veto", needsReason: true, run: (reason) => veto(sequence, reason) },

@@ -2,7 +2,7 @@
 
 import { local, poll, rpc } from "../api.js";
 import { setCount } from "../frame.js";
-import { hasRole, session } from "../session.js";
+import { governsAs, session } from "../session.js";
 
 /** The roles that may read workspace system. */
 export const governing = ["auditor", "approver", "operator", "legislator", "judge"];
@@ -34,7 +34,7 @@ export const updates = new EventTarget();
 export const isMe = (name) => name === session.me?.principal.name;
 
 /** @param {v1.Review} review */
-export const mayClose = (review) => hasRole("judge") && (Boolean(session.me?.open) || !isMe(review.principal));
+export const mayClose = (review) => governsAs("judge") && (Boolean(session.me?.open) || !isMe(review.principal));
 
 /** Returns the pending requests that would change the policy. */
 export const amendments = () =>

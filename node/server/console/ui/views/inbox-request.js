@@ -2,7 +2,7 @@
 // arguments from the entry that this event names. The node's description only explains them.
 
 import { followDeletions } from "../acts.js";
-import { amendment } from "../amendment.js";
+import { amendment, endedAmendment } from "../amendment.js";
 import { local, rpc } from "../api.js";
 import { deletionSection, previewDeletion } from "../deletion.js";
 import { command, h, patch, prose } from "../dom.js";
@@ -189,9 +189,10 @@ const proposes = (event, policy) => JSON.stringify(actOf(event).policy) === JSON
 /** @param {v1.Description} d @returns {Child} */
 function lead({ request: r, event, ending, outcome, eventSequence }) {
 	const who = isMe(r.actor) ? "You" : r.actor;
+	const reason = event && reasonOf(event.kind, actOf(event));
 	if (ending) {
 		return [
-			`${who} asked. `,
+			reason ? [`${who} asked: “`, exact(reason), "” "] : `${who} asked. `,
 			h(
 				"strong",
 				null,
@@ -204,7 +205,6 @@ function lead({ request: r, event, ending, outcome, eventSequence }) {
 			),
 		];
 	}
-	const reason = event && reasonOf(event.kind, actOf(event));
 	if (reason) return [`${who} asked: “`, exact(reason), "”"];
 	return r.kind === "governance.permit"
 		? `${who} asked for a permit to run this operation.`
@@ -295,12 +295,8 @@ function eventSections(d, event, signal, end) {
 	const details = d.details ?? [];
 	const request = Number(d.request.sequence);
 	if (d.policy) {
-		// After the request has ended, a comparison with the policy in force would mislead.
-		return [
-			d.ending
-				? section("The proposed policy", block(textOf(d.policy) ?? ""))
-				: h("section", { "data-key": "amendment" }, amendment(d.policy, signal, request), end),
-		];
+		if (d.ending) return [h("section", { "data-key": Math.random() }, endedAmendment(d.policy, signal, request))];
+		return [h("section", { "data-key": "amendment" }, amendment(d.policy, signal, request), end)];
 	}
 	if (event.kind === "governance.permit") {
 		return [

@@ -8,6 +8,7 @@ import { stayBox } from "../signin.js";
 import { failure, loading, narrowed, state } from "../states.js";
 import { summaryOf, titleOf } from "../wording.js";
 import { docket, isMe, listedRequests, mayClose, refresh, updates } from "./inbox-docket.js";
+import { endedRequests } from "./inbox-ended.js";
 import { showPermit, showReview } from "./inbox-followup.js";
 import { heading, panes, row } from "./inbox-parts.js";
 import { showRequest } from "./inbox-request.js";
@@ -24,6 +25,7 @@ export function show(root, route, signal) {
 	}
 	const { list, pane } = panes(root, "Inbox");
 	const stay = stayBox(true);
+	const ended = endedRequests(signal, draw);
 	let chosen = "";
 	let end = new AbortController();
 	/**
@@ -102,6 +104,7 @@ export function show(root, route, signal) {
 						docket.partial ? "None that you may see." : "Every permitted operation has reported.",
 					),
 				),
+				ended(chosen),
 			],
 			Boolean(docket.error) && failure(docket.error, "The inbox didn't load"),
 			docket.loaded && stay,

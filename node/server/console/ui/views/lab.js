@@ -2,7 +2,8 @@
 
 import { ApiError, getText, poll } from "../api.js";
 import { canvas, copyButton, download, h, patch, prose, svg } from "../dom.js";
-import { changes, hasRole, session } from "../session.js";
+import { plural } from "../format.js";
+import { changes, hasFullRole, session } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
 import { act, probe, watch } from "./lab-api.js";
 import { lanes, lanesHeight } from "./lab-lanes.js";
@@ -30,7 +31,7 @@ export function show(root, _route, signal) {
 		polling.signal,
 		async () => {
 			live = await watch(signal);
-			if (writing && live.probes.unwatched && hasRole("operator")) await probe(true, signal);
+			if (writing && live.probes.unwatched && hasFullRole("operator")) await probe(true, signal);
 			patch(trouble);
 			if (live.nodes.length) (redraw ??= bench(root, trouble, () => live, signal))();
 		},
@@ -55,7 +56,7 @@ export function show(root, _route, signal) {
 function bench(root, trouble, current, signal) {
 	const [lead, controls, notice] = [h("header", { class: "lead", "aria-live": "polite" }), h("div"), h("div", { class: "notice" })];
 	const [inEffect, probes, shell, timeline] = [h("section"), h("section", { class: "probes" }), h("section"), h("section")];
-	const allowed = () => hasRole("operator") && session.state === "connected";
+	const allowed = () => hasFullRole("operator") && session.state === "connected";
 	/**
 	 * Shows the error of a call.
 	 * @param {Promise<unknown>} call
@@ -65,14 +66,16 @@ function bench(root, trouble, current, signal) {
 		call.catch((error) => patch(notice, failure(error)));
 	};
 	/** The reader's last action, and when it was sent. */
-	let sent = { action: "", after: 0 };
+	let sent = { action: "", after: 0, at: 0 };
 	/** @param {string} action */
 	const send = (action) => {
-		sent = { action, after: Date.parse(current().now) };
+		if (action === sent.action && Date.now() - sent.at < 1000) return; // the page doesn't show the first one's effect yet
+		sent = { action, after: Date.parse(current().now), at: Date.now() };
 		report(act(action, signal));
 		redraw();
 	};
 	const save = () => report(getText("/v1/lab/scenario", {}, signal).then((file) => download("lab-session.yaml", file)));
+	const startAfresh = () => report(act("new scenario", signal));
 
 	const tools = toolbox(send, redraw);
 	const map = labMap(() => ({ live: current(), story: story(current()), ...tools.offers(current(), allowed()) }), signal);
@@ -90,7 +93,7 @@ function bench(root, trouble, current, signal) {
 		const live = current();
 		const now = story(live);
 		patch(lead, h("h1", null, now.title), h("p", null, now.detail));
-		patch(controls, hasRole("operator") ? tools.controls(live, allowed()) : notAllowed("break the cluster", ["operator"]));
+		patch(controls, hasFullRole("operator") ? tools.controls(live, allowed()) : notAllowed("break the cluster", ["operator"]));
 		patch(inEffect, effects(live, allowed(), send));
 		patch(
 			probes,
@@ -102,9 +105,10 @@ function bench(root, trouble, current, signal) {
 		const newest = live.timeline.filter((m) => m.action).at(-1);
 		const foreign = newest && Date.parse(newest.at) > sent.after + 2000;
 		const command = shellCommand(live, (foreign ? newest.action : sent.action) || "status");
-		if (command !== shown) {
+		const content = JSON.stringify([command, live.recorded, allowed()]);
+		if (content !== shown) {
 			// patching would reset "Copied"
-			shown = command;
+			shown = content;
 			patch(
 				shell,
 				h("h2", null, "The same in a shell"),
@@ -113,8 +117,10 @@ function bench(root, trouble, current, signal) {
 					"p",
 					{ class: "buttons" },
 					copyButton(command),
-					h("button", { type: "button", disabled: !newest && !sent.action, onclick: save }, "Save as scenario"),
+					h("button", { type: "button", disabled: !live.recorded, onclick: save }, "Save as scenario"),
+					allowed() && h("button", { type: "button", disabled: !live.recorded, onclick: startAfresh }, "Start a new scenario"),
 				),
+				h("small", null, `The scenario has ${plural(live.recorded, "fault")}.`),
 			);
 		}
 		chart.setAttribute("height", String(lanesHeight(live)));

@@ -6,9 +6,19 @@ import { entryLink, sentence } from "../format.js";
 import { permanentNote } from "../permanent.js";
 import { failure } from "../states.js";
 import { refresh } from "./inbox-docket.js";
+import { followRequest } from "./inbox-ended.js";
 
-/** @param {Act} act @param {() => Promise<void>} reload @param {() => void} close */
-export function actForm(act, reload, close) {
+/**
+ * Returns the form, which dispatches "close" when the reader is done. While it has a new token, its attribute data-token is "unsaved"
+ * or "saved".
+ * @param {Act} act @param {() => Promise<void>} reload
+ */
+export function actForm(act, reload) {
+	function close() {
+		delete form.dataset.token;
+		form.dispatchEvent(new Event("close", { bubbles: true }));
+	}
+	const noteSaved = () => void (form.dataset.token &&= "saved");
 	const result = h("div");
 	const controls = h(
 		"fieldset",
@@ -18,6 +28,7 @@ export function actForm(act, reload, close) {
 	);
 	const texts = controls.querySelectorAll("input");
 	if (texts.length > 0) controls.append(permanentNote(texts));
+	/** @type {HTMLFormElement} */
 	const form = h(
 		"form",
 		{ class: "act", tabindex: -1, "aria-label": act.title, "data-key": Math.random(), onsubmit, onkeydown },
@@ -31,7 +42,7 @@ export function actForm(act, reload, close) {
 	function onkeydown(event) {
 		if (event.key !== "Escape") return;
 		event.preventDefault();
-		if (!form.querySelector(".secret")) close();
+		if (!form.dataset.token) close();
 	}
 
 	/** @param {SubmitEvent} event */
@@ -40,18 +51,25 @@ export function actForm(act, reload, close) {
 		const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()]));
 		let [token, file] = ["", ""];
 		/** @param {string} title @param {Child} text @param {Child} [more] */
-		const finish = (title, text, more) => {
+		const told = (title, text, more) => h("div", null, h("h3", null, title), text && h("p", null, text), more);
+		/** @param {string} secret @param {string} name */
+		const reveal = (secret, name) => {
+			[token, file] = [secret, name];
+			form.dataset.token = "unsaved";
+		};
+		/** @param {Child} outcome */
+		const finish = (outcome) => {
 			form.replaceChildren();
 			patch(
 				form,
-				h("div", { role: "status" }, h("h3", null, title), text && h("p", null, text), more),
+				h("div", { role: "status" }, outcome),
 				token && [
 					h("p", null, h("strong", null, "Save the token now. It is shown only once.")),
-					h("pre", { class: "code whole secret" }, token),
+					h("pre", { class: "code whole secret", oncopy: noteSaved }, token),
 				],
 				h(
 					"div",
-					{ class: "buttons" },
+					{ class: "buttons", onclick: noteSaved },
 					token && [copyButton(token), h("button", { type: "button", onclick: () => download(file, `${token}\n`) }, "Download")],
 					h("button", { type: "button", onclick: close }, "Close"),
 				),
@@ -60,20 +78,20 @@ export function actForm(act, reload, close) {
 		};
 		controls.disabled = true;
 		try {
-			const { sequence, title, report, warning } = await act.run(values, (...secret) => void ([token, file] = secret));
+			const { sequence, title, report, warning } = await act.run(values, reveal);
 			const more = [report, warning && h("p", { class: "alarm" }, prose(sentence(warning)))];
-			finish(title ?? act.done, sequence && ["Entry ", entryLink(sequence), " records it."], more);
+			finish(told(title ?? act.done, sequence && ["Entry ", entryLink(sequence), " records it."], more));
 		} catch (error) {
 			const { code = "", sequence = 0 } = error instanceof ApiError ? error : {};
-			if (code === "escalated")
-				finish("This needs approval", [
-					"It takes effect once ",
-					h("a", { href: `#inbox/${sequence}` }, `request ${sequence}`),
-					" is approved.",
-				]);
-			else if (token && ["unknown_outcome", "deadline_exceeded"].includes(code))
-				finish("The token may have been issued", "The node stopped answering. Check whether the token appears in the list.");
-			else patch(result, failure(error));
+			if (code === "escalated") {
+				const link = h("a", { href: `#inbox/${sequence}` }, `request ${sequence}`);
+				finish(followRequest(sequence, told("This needs approval", ["It takes effect once ", link, " is approved."])));
+			} else if (token && ["unknown_outcome", "deadline_exceeded"].includes(code)) {
+				finish(told("The token may have been issued", "The node stopped answering. Check whether the token appears in the list."));
+			} else {
+				delete form.dataset.token;
+				patch(result, failure(error));
+			}
 		}
 		controls.disabled = false;
 		form.focus();

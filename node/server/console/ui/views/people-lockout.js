@@ -1,6 +1,6 @@
 // Locks a principal out. The node decides what that takes, and says what is left.
 
-import { rpc } from "../api.js";
+import { post, rpc } from "../api.js";
 import { h, prose } from "../dom.js";
 import { entryLink, sentence } from "../format.js";
 import { loadKey } from "../keys.js";
@@ -11,7 +11,7 @@ import { exact } from "./inbox-text.js";
  * Returns what is left of a principal's access.
  * @param {string} principal @param {AbortSignal} [signal] @returns {Promise<v1.LockOut>}
  */
-export const previewLockOut = (principal, signal) => rpc("AccessService/LockOut", { principal, dryRun: true }, signal);
+export const previewLockOut = (principal, signal) => post("/exonode.v1.AccessService/LockOut", { principal, dryRun: true }, signal, true);
 
 /** @param {string} principal @returns {Act} */
 export const lockOut = (principal) => ({

@@ -2,7 +2,7 @@
 
 import { h, patch } from "../dom.js";
 import { date, entryLink, list, time } from "../format.js";
-import { hasFullRole, hasRole } from "../session.js";
+import { governsAs, hasFullRole, hasRole, session } from "../session.js";
 import { state } from "../states.js";
 import { tableHead } from "../table.js";
 import { titleOf } from "../wording.js";
@@ -11,10 +11,26 @@ import { keyLine } from "./inbox-key.js";
 import { heading, section } from "./inbox-parts.js";
 import { exact } from "./inbox-text.js";
 import { actForm } from "./people-form.js";
+import { readHistory } from "./people-history.js";
 import { lockOut, lockOutReport, previewLockOut } from "./people-lockout.js";
-import { tokenExpiry } from "./people-tokens.js";
+import { allExpired, tokenExpiry } from "./people-tokens.js";
 
 import * as acts from "./people-acts.js";
+
+/**
+ * The last form that was opened for each principal, and the section that it follows. One with a new token stays until it is closed,
+ * even if the reader looks at other pages.
+ * @type {Map<string, {after: string, element: HTMLElement}>}
+ */
+const forms = new Map();
+
+/** @param {{element: HTMLElement} | undefined} form */
+const hasToken = (form) => Boolean(form?.element.hasAttribute("data-token"));
+
+addEventListener("beforeunload", (event) => {
+	const unsaved = [...forms.values()].some(({ element }) => element.dataset.token === "unsaved");
+	if (unsaved && session.state !== "signed-out") event.preventDefault();
+});
 
 /** @param {string[]} head @param {Child[][] | undefined} rows @param {string} none */
 function table(head, rows, none) {
@@ -38,6 +54,17 @@ function table(head, rows, none) {
 			),
 		),
 	);
+}
+
+/**
+ * Reports whether the caller is an operator for all of a scope. In a scope, a kind stands for its family too.
+ * @param {string} scope
+ */
+function operates(scope = "") {
+	const parts = scope.split(" ");
+	const covers = (/** @type {string} */ own) =>
+		parts.some((part) => part === own || (own.startsWith("kind=") && part.startsWith(`${own}.`)));
+	return Boolean(session.me?.principal.grants?.some((g) => g.role === "operator" && (!g.scope || g.scope.split(" ").every(covers))));
 }
 
 /** @param {string | undefined} when @returns {Child} */
@@ -66,11 +93,24 @@ export function showPerson(pane, name, people, signal) {
 	}
 	const me = isMe(name);
 	const key = me && keyLine(signal).element;
+	if (!hasToken(forms.get(name))) forms.delete(name);
+	let form = forms.get(name);
+	/** @type {HTMLElement} */
+	let opener = pane;
+	pane.addEventListener("close", closeForm, { signal });
+
+	function closeForm() {
+		forms.delete(name);
+		form = undefined;
+		draw();
+		opener.focus();
+	}
+
 	/**
-	 * The open form, and the section that it follows.
-	 * @type {{after: string, element: HTMLElement} | undefined}
+	 * It is read only for someone who has lost their roles or tokens, or has none yet.
+	 * @type {ReturnType<typeof readHistory> | undefined}
 	 */
-	let form;
+	let history;
 
 	/**
 	 * Returns a button that opens the form of an act.
@@ -79,9 +119,10 @@ export function showPerson(pane, name, people, signal) {
 	function button(after, act) {
 		/** @param {Event} event */
 		const onclick = (event) => {
-			const opener = /** @type {HTMLElement} */ (event.currentTarget);
-			if (form?.element.querySelector(".secret")) return form.element.focus(); // the token would be lost
-			form = { after, element: actForm(act, people.reload, () => ((form = undefined), draw(), opener.focus())) };
+			if (hasToken(form)) return form?.element.focus(); // the token would be lost
+			opener = /** @type {HTMLElement} */ (event.currentTarget);
+			form = { after, element: actForm(act, people.reload) };
+			forms.set(name, form);
 			draw();
 			/** @type {HTMLElement} */ (form.element.querySelector("input, select") ?? form.element).focus();
 		};
@@ -133,10 +174,23 @@ export function showPerson(pane, name, people, signal) {
 		);
 	}
 
+	/** @param {v1.Principal | undefined} person @param {boolean} expired */
+	function standing(person, expired) {
+		if (!person)
+			return history && !history.empty ? `${name} has no role or token now. ` : "This name is not in use. A role or a token adds it.";
+		if (person.suspensions) return h("span", { class: "alarm" }, `${me ? "You are" : `${name} is`} suspended. `);
+		if (expired) return h("span", { class: "alarm" }, `The access of ${name} has expired. `);
+		return me && "This is you. ";
+	}
+
 	function draw() {
 		const found = people.all.find((p) => p.name === name);
 		const { grants, teams, tokens, keys, suspensions } = found ?? {};
-		const [operator, judge] = [hasRole("operator"), hasRole("judge")];
+		const [operator, judge] = [hasRole("operator"), governsAs("judge")];
+		const expired = found && allExpired(found, people);
+		const lacksAccess = expired || !(grants || teams);
+		if (lacksAccess && hasFullRole(...governing) && session.status) history ??= readHistory(name, signal, draw);
+		const mayIssue = found ? found.mayIssueToken : operator;
 		const about = new Set([name, ...(tokens ?? []).map((t) => t.id)]);
 		const pending = docket.requests.filter(
 			(r) => r.workspace === "system" && r.kind.startsWith("auth.") && about.has(r.subject?.split(" ")[1] ?? ""),
@@ -147,12 +201,10 @@ export function showPerson(pane, name, people, signal) {
 			pane,
 			heading(
 				name,
-				!found
-					? "This name is not in use. A role or a token adds it."
-					: suspensions
-						? h("span", { class: "alarm" }, `${me ? "You are" : `${name} is`} suspended. `)
-						: me && "This is you. ",
-				found && hasRole("reader", ...governing) && h("a", { href: `#events?principal=${name}` }, `Show what ${me ? "you" : name} did`),
+				standing(found, Boolean(expired)),
+				(found || history?.empty === false) &&
+					hasRole("reader", ...governing) &&
+					h("a", { href: `#events?principal=${name}` }, `Show what ${me ? "you" : name} did`),
 			),
 			h(
 				"section",
@@ -177,7 +229,7 @@ export function showPerson(pane, name, people, signal) {
 							g.scope ? h("code", null, exact(g.scope)) : "everything",
 							g.grantedBy ?? "initial setup",
 							expiry(g.expiresUnixNano),
-							(operator || me) && button("Roles and teams", acts.revoke(name, g)),
+							(me || operates(g.scope)) && button("Roles and teams", acts.revoke(name, g)),
 						]),
 						...(teams ?? []).map((team) => [team, `team ${team}`, "everything", h("a", { href: "#policy" }, "the policy"), "never", null]),
 					],
@@ -195,11 +247,15 @@ export function showPerson(pane, name, people, signal) {
 						t.issuedBy ?? "initial setup",
 						lastUse(people.use.get(t.id)),
 						tokenExpiry(t, people),
-						(operator || judge || me) && button("Tokens", acts.revokeToken(name, t.id)),
+						found?.mayRevokeToken && button("Tokens", acts.revokeToken(name, t.id)),
 					]),
 					"No token.",
 				),
-				operator || (judge && !me) ? button("Tokens", acts.issue(name)) : needs("issue tokens", "operator"),
+				mayIssue
+					? button("Tokens", acts.issue(name))
+					: operator
+						? `To issue tokens, you must be an operator for all roles of ${name}.`
+						: needs("issue tokens", "operator"),
 			),
 			part(
 				"Signing keys",
@@ -233,6 +289,7 @@ export function showPerson(pane, name, people, signal) {
 				judge ? found && !me && button("Suspensions", acts.suspend(name)) : needs("suspend or restore", "judge"),
 			),
 			!me && Boolean(found || pending.length > 0 || form?.after === "Leaving") && leaving(),
+			lacksAccess && history && !history.empty && section("History", history.content()),
 		);
 	}
 	return draw;

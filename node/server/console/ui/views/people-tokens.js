@@ -15,6 +15,12 @@ export function hasExpired(t, people) {
 }
 
 /**
+ * Reports whether a principal has tokens, and all have expired.
+ * @param {v1.Principal} p @param {People} people
+ */
+export const allExpired = (p, people) => Boolean(p.tokens?.every((t) => hasExpired(t, people)));
+
+/**
  * Returns when a token ends, or its certificate if that ends first.
  * @param {v1.Token} t @param {People} people @returns {Child}
  */

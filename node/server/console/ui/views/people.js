@@ -9,7 +9,7 @@ import { failure, loading, notAllowed, state } from "../states.js";
 import { governing, isMe, refresh, updates } from "./inbox-docket.js";
 import { facts, heading, panes, row, section } from "./inbox-parts.js";
 import { showPerson } from "./people-person.js";
-import { hasExpired } from "./people-tokens.js";
+import { allExpired, hasExpired } from "./people-tokens.js";
 
 /** @type {Show} */
 export function show(root, route, signal) {
@@ -25,7 +25,7 @@ export function show(root, route, signal) {
 	const { list, pane } = panes(root, "People");
 	const seesAll = Boolean(session.status) && hasRole(...governing);
 	/** @type {People} */
-	const people = { all: [], use: new Map(), reload };
+	const people = { all: [], partial: false, use: new Map(), reload };
 	/** @type {unknown} */
 	let problem;
 	let chosen = "";
@@ -33,9 +33,9 @@ export function show(root, route, signal) {
 	let update = () => {};
 
 	async function reload() {
-		people.all = seesAll
-			? (await rpc("AccessService/ListPrincipals", {}, signal)).principals
-			: [(await rpc("AccessService/WhoAmI", {}, signal)).principal];
+		const answer = await rpc(seesAll ? "AccessService/ListPrincipals" : "AccessService/WhoAmI", {}, signal);
+		people.all = answer.principals ?? [answer.principal];
+		people.partial = Boolean(answer.partial);
 		problem = null;
 		draw();
 	}
@@ -115,7 +115,9 @@ const rolesOf = (p) => [...new Set([...(p.grants ?? []).map((g) => g.role), ...(
  */
 function mark(p, people) {
 	if (p.suspensions) return h("span", { class: "alarm" }, "suspended");
-	return p.tokens?.every((t) => hasExpired(t, people)) && h("span", { class: "alarm" }, "token expired");
+	if (!p.tokens) return !people.partial && "no token";
+	if (!allExpired(p, people)) return "";
+	return h("span", { class: "alarm" }, rolesOf(p).length > 0 ? "token expired" : "access expired");
 }
 
 /** @param {People} people */

@@ -1,14 +1,15 @@
 // Checks a policy while the reader edits it, and proposes it.
 
-import { ApiError, pause, rpc, upload } from "../api.js";
+import { ApiError, get, pause, rpc, upload } from "../api.js";
 import { changesPeriods, consequences } from "../amendment.js";
 import { previewDeletion, question } from "../deletion.js";
 import { tick } from "../dialog.js";
 import { h, patch, prose, visible } from "../dom.js";
 import { entryLink, number, plural } from "../format.js";
 import { permanentNote } from "../permanent.js";
-import { hasRole } from "../session.js";
+import { governsAs } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
+import { followRequest } from "./inbox-ended.js";
 import { notes } from "./policy-operations.js";
 
 /** @param {Blob} text */
@@ -76,6 +77,8 @@ export function editor(policy, signal) {
 	 * @type {{policy: string, fromRevision: number, id: string} | undefined}
 	 */
 	let candidate;
+	/** The text with which the editor started, and the one that it had before it last started again. */
+	let [original, replaced] = [policy.document, ""];
 	let checking = new AbortController();
 	signal.addEventListener("abort", () => checking.abort());
 
@@ -84,6 +87,8 @@ export function editor(policy, signal) {
 	const reason = h("input", { required: true, value: draft.reason });
 	const result = h("div", { class: "amendment" });
 	const answer = h("div", { role: "status" });
+	const restart = h("button", { type: "button", onclick: startAgain }, "Start from the policy in force");
+	const undo = h("button", { type: "button", hidden: true, onclick: bringBack }, "Bring back my text");
 	const questions = h("div");
 	const controls = h(
 		"fieldset",
@@ -106,7 +111,7 @@ export function editor(policy, signal) {
 	/** @param {number} delay  In milliseconds. */
 	async function check(delay) {
 		const current = reset();
-		draft.text = area.value === policy.document ? "" : area.value;
+		draft.text = area.value === original ? "" : area.value;
 		result.ariaBusy = "true";
 		try {
 			await pause(delay, current);
@@ -133,6 +138,25 @@ export function editor(policy, signal) {
 		result.ariaBusy = null;
 	}
 
+	async function startAgain() {
+		try {
+			/** @type {DescribedPolicy} */
+			const { document } = await get("/v1/policy", {}, signal);
+			if (area.value !== original) [replaced, undo.hidden] = [area.value, false];
+			original = area.value = document;
+			check(0);
+		} catch (error) {
+			patch(answer, failure(error, "The policy didn't load"));
+		}
+	}
+
+	function bringBack() {
+		area.value = replaced;
+		undo.hidden = true;
+		restart.focus();
+		check(0);
+	}
+
 	/** @param {File | undefined} file */
 	async function open(file) {
 		try {
@@ -149,23 +173,27 @@ export function editor(policy, signal) {
 	async function propose(event) {
 		event.preventDefault();
 		const sent = candidate;
-		/** @param {Child[]} outcome */
-		const done = (...outcome) => {
+		/** @param {Child[]} text */
+		const proposed = (...text) => state("Proposed", h("p", null, ...text));
+		/** @param {HTMLElement} outcome */
+		const done = (outcome) => {
 			if (sent === candidate) draft = { text: "", reason: "" };
-			patch(answer, state("Proposed", h("p", null, ...outcome)));
+			patch(answer, outcome);
 		};
 		controls.disabled = true;
 		patch(answer, loading("Proposing"));
 		try {
 			const { sequence } = await rpc("PolicyService/Amend", { ...sent, reason: reason.value.trim() }, signal);
-			done(h("a", { href: "#policy" }, `Policy ${(sent?.fromRevision ?? 0) + 1}`), " is in force from entry ", entryLink(sequence), " on.");
+			const next = h("a", { href: "#policy" }, `Policy ${(sent?.fromRevision ?? 0) + 1}`);
+			done(proposed(next, " is in force from entry ", entryLink(sequence), " on."));
 		} catch (error) {
 			if (error instanceof ApiError && error.code === "escalated") {
-				return done(
+				const waiting = proposed(
 					"It waits for approval as ",
 					h("a", { href: `#inbox/${error.sequence}` }, `request ${number(error.sequence)}`),
 					`: “${visible(reason.value.trim())}”`,
 				);
+				return done(followRequest(error.sequence, waiting));
 			}
 			if (error instanceof ApiError && error.code !== "unknown_outcome") await check(0); // the policy in force may have changed
 			patch(answer, failure(error, "The policy wasn't proposed"));
@@ -189,6 +217,8 @@ export function editor(policy, signal) {
 				h("label", { for: "candidate" }, "Policy, in YAML"),
 				picker,
 				h("button", { type: "button", onclick: () => picker.click() }, "Open a file"),
+				restart,
+				undo,
 			),
 			area,
 		),
@@ -199,7 +229,7 @@ export function editor(policy, signal) {
 			h(
 				"form",
 				{ onsubmit: propose },
-				hasRole("legislator") ? [questions, controls] : notAllowed("propose a policy", ["legislator"]),
+				governsAs("legislator") ? [questions, controls] : notAllowed("propose a policy", ["legislator"]),
 				answer,
 			),
 		),

@@ -35,11 +35,12 @@ export const removalDialog = ({ what }) => preview(openDialog("Remove a period")
 
 /** @param {Draft | undefined} draft @param {PeriodChange} change @param {AbortSignal} signal @returns {Promise<Draft>} */
 async function withChange(draft, change, signal) {
-	/** @type {{canonical: string, from_revision: number, for?: string, warning?: string}} */
+	/** @type {{policy: string, canonical: string, from_revision: number, for?: string, warning?: string}} */
 	const next = await post("/v1/policy/retain", { ...change, policy: draft?.policy }, signal, true);
 	const others = draft?.changes.filter((c) => c.what !== change.what) ?? [];
 	return {
 		policy: next.canonical,
+		document: next.policy,
 		fromRevision: draft?.fromRevision ?? next.from_revision,
 		changes: [...others, { ...change, for: next.for, warning: next.warning }],
 	};
@@ -71,7 +72,7 @@ async function preview(dialog, change, earlier) {
 	}
 	const { policy, fromRevision, changes } = draft;
 	const deletion = await previewDeletion(
-		{ policy },
+		{ policy: draft.document }, // it spells the periods out, so only the changes can warn of an “m”
 		dialog.signal,
 		changes.flatMap((c) => c.warning ?? []),
 	);
