@@ -252,3 +252,19 @@ func TestWhoViewedAChart(t *testing.T) {
 	p.click("Count by actor")
 	p.click("dr.weiss 43")
 }
+
+func TestAccessRequestAfterErasure(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{Nodes: 1})
+	c.chart("--actor=staff/3", `--data={"note":"migraine"}`)
+	c.run("", "redact", "--actor=staff/3", "--reason=ticket", "--yes")
+	p := c.open("", "access?person=staff/3&from=2026-03-05&until=2026-03-01")
+	p.sees("The first day, 5 March 2026, is after the last day, 1 March 2026.")
+	p.looks("access-reversed")
+	p.show("access?person=staff/3")
+	p.sees("Done by this person", "Erased")
+	p.lacks("Not yet on screen")
+	if page := p.download("Download page with 1 entry"); !strings.Contains(page, "<i>Erased</i>") || strings.Contains(page, "Not shown") || strings.Contains(page, "listed without") {
+		t.Errorf("the page for the person is:\n%s", page)
+	}
+}

@@ -57,6 +57,9 @@ func (c *cluster) token(who string) string {
 func (c *cluster) command(who string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(c.t.Context(), processes.Binary(c.t), args...)
 	cmd.Env = append(lab.Environment(), "EXONODE_ADDR="+strings.Join(c.Addrs(), ","), "EXONODE_TOKEN="+c.token(who))
+	if ca := c.Access().CA; ca != "" {
+		cmd.Env = append(cmd.Env, "EXONODE_TLS_CA="+ca)
+	}
 	return cmd
 }
 

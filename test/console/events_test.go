@@ -203,6 +203,10 @@ func TestTampering(t *testing.T) {
 	// Keys that the reader pasted replace those that the node names.
 	current.Store(nil)
 	p.click("Trusted keys")
+	p.fill("To verify", "these are no keys")
+	p.click("Trust these keys")
+	p.sees("Not verified", "is not a trust file, so paste the whole output of exonode trust export there.")
+	p.lacks("checkpoint: ")
 	p.fill("To verify", start(t, lab.Config{Nodes: 1}).run("", "trust", "export"))
 	p.click("Trust these keys")
 	p.sees("Not verified", "Check that the trusted keys are current")

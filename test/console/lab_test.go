@@ -218,6 +218,29 @@ func TestLabDamage(t *testing.T) {
 	p.whole()
 }
 
+func TestLabDoubleClickAndSecondScenario(t *testing.T) {
+	t.Parallel()
+	p := dev(t, lab.Config{Nodes: 3}).open("", "lab")
+	p.whole()
+	p.click("Kill")
+	p.doubleClick("Kill n3")
+	p.sees("n3 is down.", "The scenario has 1 fault.")
+	if n, notice := p.sentTo("/v1/lab/actions"), p.text(".bench"); n != 1 || strings.Contains(notice, "didn't work") {
+		t.Errorf("the page has sent %d actions, and says:\n%s", n, notice)
+	}
+	p.click("Heal all")
+	p.whole()
+	p.click("Start a new scenario")
+	p.sees("The scenario has 0 faults.")
+	p.click("Slow disk")
+	p.click("Slow the disk of n2")
+	p.sees("The scenario has 1 fault.")
+	if file := p.download("Save as scenario"); strings.Count(file, "do:") != 1 || strings.Contains(file, "kill") {
+		t.Errorf("the second scenario is:\n%s", file)
+	}
+	p.looks("lab-second-scenario")
+}
+
 func TestLabUnderPolicy(t *testing.T) {
 	t.Parallel()
 	policy := "environment: production\nprotect: [{what: impulse.emit, approvals: 1, by: sre}]\nteams: {sre: [ann, bob]}\n"

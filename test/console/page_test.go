@@ -53,13 +53,14 @@ func address(api, token, view string) string {
 	return "http://" + api + "/ui/#" + view
 }
 
-func newPage(t testing.TB) *page {
+// newPage starts a browser in Berlin's time zone. more can change that, or add flags.
+func newPage(t testing.TB, more ...chromedp.ExecAllocatorOption) *page {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.WSURLReadTimeout(patience),
 		chromedp.Flag("no-proxy-server", true), chromedp.Flag("disable-component-update", true), chromedp.DisableGPU,
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"), // the browser calls nobody else
 		chromedp.Env("TZ=Europe/Berlin"))
-	ctx, end := chromedp.NewExecAllocator(context.Background(), options...)
+	ctx, end := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	ctx, _ = chromedp.NewContext(ctx, chromedp.WithErrorf(func(string, ...any) {})) // about events of newer browsers
 	p := &page{t: t, ctx: ctx, downloads: t.TempDir(), saved: make(chan string, 16)}
 	t.Cleanup(end)
@@ -213,6 +214,26 @@ func (p *page) click(label string) {
 			p.t.Fatalf("%q can't be clicked. The page says:\n%s", label, p.text("body"))
 		}
 	}
+}
+
+// doubleClick waits for a control with a text or label, and clicks twice at its place.
+func (p *page) doubleClick(label string) {
+	p.t.Helper()
+	p.until(`window.target = [...document.querySelectorAll("button, [role=button]")].find((e) =>
+		e.checkVisibility() && !e.matches(":disabled") && [e.textContent.trim(), e.ariaLabel].includes(%s))`, label)
+	var at point
+	p.eval(&at, `(({x, y, width, height}) => ({x: x + width / 2, y: y + height / 2}))(target.getBoundingClientRect())`)
+	p.do(chromedp.MouseClickXY(at.X, at.Y), chromedp.MouseClickXY(at.X, at.Y, chromedp.ClickCount(2)))
+}
+
+// sentTo returns how many requests the page has sent to a path.
+func (p *page) sentTo(path string) (n int) {
+	for _, r := range p.requests() {
+		if r.Method != "OPTIONS" && strings.HasSuffix(r.URL, path) {
+			n++
+		}
+	}
+	return n
 }
 
 // fill waits for a visible field whose label starts with a text, focuses it, and replaces its value.

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/exonode/exonode/chaos/lab"
 )
 
 func TestPeople(t *testing.T) {
@@ -126,5 +128,84 @@ func (o *office) lackRoles() {
 	o.p.looks("people-self")
 	if refused := o.run("auditor", "list", "--workspace", "system", "--kind", "auth.attempt", "--principal", "ann"); strings.Contains(refused, "auth.attempt") {
 		o.t.Errorf("the page made calls that were refused: %s", refused)
+	}
+}
+
+// TestExpiredAccess lets a sender's only role and token expire, until the cluster has dropped both.
+func TestExpiredAccess(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{Nodes: 1, Principals: true, Chaos: true})
+	c.run("operator", "grant", "add", "shop", "submitter", "--for", "1d")
+	c.run("operator", "token", "issue", "shop", "--ttl", "1d", "--out", c.Credentials()+"/shop.token")
+	c.run("operator", "grant", "add", "intern", "reader", "--for", "1d")
+	c.run("operator", "grant", "add", "newcomer", "reader")
+	c.restartAhead(3 * day)
+
+	p := c.open("operator", "people")
+	p.until(`document.querySelector("a[href='#people/shop'] small")?.innerText == "access expired"`)
+	p.until(`document.querySelector("a[href='#people/newcomer'] small").innerText == "no token"`)
+	p.show("people/shop")
+	p.sees("The access of shop has expired", "operator granted the role submitter for 24 h", "operator issued token")
+	p.looks("people-access-expired")
+	if shown := c.run("operator", "principal", "show", "shop"); !strings.Contains(shown, "expired") {
+		t.Errorf("the command shows:\n%s", shown)
+	}
+	id := strings.Split(c.token("shop"), "_")[1]
+	p.click("Revoke token " + id)
+	p.press(kb.Tab + kb.Enter)
+	p.sees("The token is revoked", "shop has no role or token now")
+	p.show("people/intern")
+	p.sees("intern has no role or token now", "granted the role reader")
+}
+
+// TestTokenSurvivesDetour follows the link to a new token's request, and goes back.
+func TestTokenSurvivesDetour(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(reviewedPolicy)})
+	o := &office{c, c.open("operator", "people/dan")}
+	p := o.p
+	warnsOnLeaving := `!dispatchEvent(new Event("beforeunload", {cancelable: true}))`
+	p.click("Issue a token to dan")
+	p.doubleClick("Issue")
+	p.sees("It is shown only once")
+	token := p.text(".secret")
+	request := requestNumber.FindStringSubmatch(p.text(".act"))[1]
+	p.click("request " + request)
+	p.sees("Who decides")
+	p.until(warnsOnLeaving)
+	p.eval(nil, `history.back()`)
+	p.sees(token)
+	o.approveLinked("approver")
+	p.sees("This has taken effect", token)
+	p.looks("people-token-approved")
+	p.download("Download")
+	p.until(`!(` + warnsOnLeaving + `)`)
+	p.click("Close")
+	p.lacks(token)
+	if n := p.sentTo("/IssueToken"); n != 1 || !o.accepts(token) {
+		t.Errorf("the page has issued %d tokens, or the cluster refuses the one on screen", n)
+	}
+}
+
+// TestOnlyPossibleActsAreOffered compares the buttons with the rights of a judge, an operator, and an operator with a scope.
+func TestOnlyPossibleActsAreOffered(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(reviewedPolicy)})
+	o := &office{c, newPage(t)}
+	o.approveAll("approver", "operator", "grant", "add", "auditor", "operator", "--scope", "workspace=shop")
+	for _, row := range []struct{ who, of, want string }{
+		{"judge", "submitter", "Revoke token, Revoke key, Suspend, Lock out"},
+		{"judge", "approver", "Revoke token, Issue a token, Revoke key, Suspend, Lock out"},
+		{"operator", "submitter", "Revoke the role, Grant a role, Revoke token, Issue a token, Lock out"},
+		{"auditor", "submitter", "Grant a role"},
+	} {
+		o.as(row.who, "people/"+row.of)
+		o.p.sees("Suspensions")
+		var got string
+		o.p.eval(&got, `[...new Set([...document.querySelectorAll(".pane [data-writes]")].map((b) =>
+			/^(Revoke (the role|token|key)|\w+ a \w+|Suspend|Lock out)/.exec(b.ariaLabel)[0]))].join(", ")`)
+		if got != row.want {
+			t.Errorf("for %s, %s is offered %q, want %q", row.of, row.who, got, row.want)
+		}
 	}
 }

@@ -428,3 +428,20 @@ func TestOpenPageDropsArguments(t *testing.T) {
 		o.p.until(`!document.body.textContent.includes(%s)`, secret)
 	}
 }
+
+func TestPeriodInSpeltMinutes(t *testing.T) {
+	t.Parallel()
+	p := start(t, lab.Config{Nodes: 1}).open("", "records")
+	p.click("Set a period…")
+	for _, row := range []struct {
+		period string
+		warns  bool
+	}{{"2m", true}, {"2 minutes", false}} {
+		p.fill("Keep for", row.period)
+		p.click("Preview")
+		p.sees("for 2 minutes", "Reason")
+		if text := p.text("dialog"); strings.Contains(text, "erased after only") != row.warns || strings.Contains(text, "m is not months") != row.warns {
+			t.Errorf("for %s, the dialog says:\n%s", row.period, text)
+		}
+	}
+}

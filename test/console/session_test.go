@@ -28,6 +28,9 @@ func TestSignIn(t *testing.T) {
 	p.fill("Token", "secret")
 	p.press(kb.Enter)
 	p.sees("A token begins with exo_")
+	p.fill("Token", c.token("operator")[:20])
+	p.press(kb.Enter)
+	p.sees("the token is incomplete or mistyped")
 	p.fill("Token", c.token("operator")+"x")
 	p.press(kb.Enter)
 	p.sees("unknown or revoked")
@@ -171,6 +174,33 @@ func TestLostNodes(t *testing.T) {
 	// Reading needs no quorum.
 	p.show("policy")
 	p.sees("policy took effect")
+}
+
+// TestSignOutWithoutNode signs out after the page's node has failed, and then after all have.
+func TestSignOutWithoutNode(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{Principals: true})
+	p := c.open("operator", "people")
+	p.sees("Connected to n1", "legislator2")
+	must(t, c.Kill("n1"))
+	p.until(`/Connected to n[23]/.test(document.body.innerText)`)
+	p.eval(nil, `window.stale = true`)
+	p.click("Sign out")
+	p.reloaded()
+	p.sees("Paste your token")
+	p.fill("Token", c.token("auditor"))
+	p.press(kb.Enter)
+	p.sees("legislator2")
+
+	must(t, c.Kill("n2"))
+	must(t, c.Kill("n3"))
+	p.sees("No node answers")
+	p.click("Sign out")
+	p.sees("Paste your token")
+	p.until(`!document.body.textContent.includes("legislator2") && !sessionStorage.token`)
+	must(t, c.StartAll(t.Context()))
+	p.signInAsOther(c.token("auditor"))
+	p.sees("legislator2")
 }
 
 func must(t testing.TB, err error) {

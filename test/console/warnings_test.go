@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp/kb"
+
 	"github.com/exonode/exonode/chaos/lab"
 )
 
@@ -67,4 +69,18 @@ func TestAmendmentBlocksTeam(t *testing.T) {
 	p.fill("Reason", "Four eyes")
 	p.click("Propose")
 	p.sees("Too few people can approve app.deploy", "ann is suspended")
+}
+
+func TestRestoreEndsWarning(t *testing.T) {
+	t.Parallel()
+	p := start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(smallTeam)}).open("judge", "people/ann")
+	p.click("Suspend ann")
+	p.click("Suspend")
+	p.sees("Too few people can approve app.deploy")
+	p.click("Close")
+	p.click("Restore ann")
+	p.sees("This lifts the suspension", "Too few people can approve app.deploy")
+	p.press(kb.Tab + kb.Enter)
+	p.sees("The suspension is lifted")
+	p.lacks("Too few people")
 }
