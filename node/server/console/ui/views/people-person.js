@@ -190,6 +190,7 @@ export function showPerson(pane, name, people, signal) {
 		const expired = found && allExpired(found, people);
 		const lacksAccess = expired || !(grants || teams);
 		if (lacksAccess && hasFullRole(...governing) && session.status) history ??= readHistory(name, signal, draw);
+		const hasAccess = Boolean(grants || keys || (tokens && !expired)); // the cluster suspends nobody else
 		const mayIssue = found ? found.mayIssueToken : operator;
 		const about = new Set([name, ...(tokens ?? []).map((t) => t.id)]);
 		const pending = docket.requests.filter(
@@ -286,9 +287,9 @@ export function showPerson(pane, name, people, signal) {
 					]),
 					"Not suspended.",
 				),
-				judge ? found && !me && button("Suspensions", acts.suspend(name)) : needs("suspend or restore", "judge"),
+				judge ? hasAccess && !me && button("Suspensions", acts.suspend(name)) : needs("suspend or restore", "judge"),
 			),
-			!me && Boolean(found || pending.length > 0 || form?.after === "Leaving") && leaving(),
+			!me && Boolean(hasAccess || teams || suspensions || pending.length > 0 || form?.after === "Leaving") && leaving(),
 			lacksAccess && history && !history.empty && section("History", history.content()),
 		);
 	}
