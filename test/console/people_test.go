@@ -146,6 +146,7 @@ func TestExpiredAccess(t *testing.T) {
 	p.until(`document.querySelector("a[href='#people/newcomer'] small").innerText == "no token"`)
 	p.show("people/shop")
 	p.sees("The access of shop has expired", "operator granted the role submitter for 24 h", "operator issued token")
+	p.lacks("Lock out")
 	p.looks("people-access-expired")
 	if shown := c.run("operator", "principal", "show", "shop"); !strings.Contains(shown, "expired") {
 		t.Errorf("the command shows:\n%s", shown)

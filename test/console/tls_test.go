@@ -17,6 +17,8 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 )
 
+const reviewedWithViews = reviewedPolicy + "kinds: {app.view: {risk: low}}\n"
+
 // trusting makes a browser accept one certificate's key, although it doesn't know the authority.
 func trusting(cert *x509.Certificate) chromedp.ExecAllocatorOption {
 	hash := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
@@ -43,7 +45,7 @@ func (o *office) signAndVerify(host string) {
 // TestOverTLS also fails over to another node, and signs out there.
 func TestOverTLS(t *testing.T) {
 	t.Parallel()
-	c := start(t, lab.Config{Principals: true, TLS: true, Policy: []byte(reviewedPolicy)})
+	c := start(t, lab.Config{Principals: true, TLS: true, Policy: []byte(reviewedWithViews)})
 	conn, err := (&tls.Dialer{Config: c.AppConfig().TLS}).DialContext(t.Context(), "tcp", c.Addrs()[0])
 	must(t, err)
 	cert := conn.(*tls.Conn).ConnectionState().PeerCertificates[0]
@@ -63,7 +65,7 @@ func TestOverTLS(t *testing.T) {
 // TestBehindTLSProxy has a proxy that ends TLS, and calls the node in plaintext.
 func TestBehindTLSProxy(t *testing.T) {
 	t.Parallel()
-	c := start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(reviewedPolicy)})
+	c := start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(reviewedWithViews)})
 	forwarder := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.Addrs()[0]})
 	forwarder.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
 	proxy := httptest.NewUnstartedServer(forwarder)
