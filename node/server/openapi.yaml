@@ -3162,7 +3162,7 @@ components:
       additionalProperties: false
     Lab:
       type: object
-      required: [now, command, nodes, faults, timeline, probes]
+      required: [now, command, nodes, faults, timeline, probes, recorded]
       properties:
         now: {$ref: '#/components/schemas/Time', description: "The supervisor's clock, which no fault shifts."}
         command: {type: string, description: "The start of this lab's shell commands, such as `exonode chaos`."}

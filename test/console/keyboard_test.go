@@ -19,7 +19,7 @@ func (p *page) tabTo(name string) {
 		var reached bool
 		p.eval(&reached, `(`+named+`)(document.activeElement)`, name)
 		if reached {
-			p.until(`getComputedStyle(document.activeElement).outlineStyle != "none"`)
+			p.until(`((e) => [e, ...e.labels ?? []].some((part) => getComputedStyle(part).outlineStyle != "none"))(document.activeElement)`)
 			return
 		}
 		p.press(kb.Tab)
