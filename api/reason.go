@@ -54,6 +54,10 @@ const NodeStale Reason = "node_stale"
 // StaleHeader is "true" in the response to a watch, or with a checkpoint, a tile or the trust policy, if the node is in that state.
 const StaleHeader = "Exonode-Stale"
 
+// LeaderHeader, in the response to /livez, says whether the node knows a leader at this moment: "true" or "false". Relays,
+// rehearsals and nodes that have forked omit it.
+const LeaderHeader = "Exonode-Has-Leader"
+
 // Rehearsal is a reason of NotReady: the node runs with --rehearsal, and accepts no events. Continue at another address.
 const Rehearsal Reason = "rehearsal"
 

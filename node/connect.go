@@ -358,6 +358,7 @@ func (n *Node) openServer(registry *prometheus.Registry, connections int) error 
 		HookFile:    n.cfg.API.HookFile,
 		Latency:     clusterLatency(n.operator, &n.metrics.recentCommits),
 		History:     n.history,
+		HasLeader:   n.host.HearsLeader,
 		Rehearsal:   n.cfg.Rehearsal,
 
 		PrivateMetrics: n.cfg.API.PrivateMetrics,

@@ -15,7 +15,7 @@ import (
 // its calls. No other origin gets that permission.
 
 // exposedHeaders are the response headers that the page may read from another member.
-const exposedHeaders = "Exonode-Stale, Exonode-Complete-To, " + api.WarningHeader
+const exposedHeaders = "Exonode-Stale, Exonode-Complete-To, " + api.WarningHeader + ", " + api.LeaderHeader
 
 // withConsole serves the console's files, sends browsers there from "/", and accepts calls from the consoles of
 // other members. Links from any site may lead to the files, since they hold no data.

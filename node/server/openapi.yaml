@@ -1312,6 +1312,8 @@ paths:
       responses:
         "200":
           description: It does.
+          headers:
+            Exonode-Has-Leader: {description: "Whether the node knows a leader at this moment. Relays, rehearsals and forked nodes omit it.", schema: {type: boolean}}
           content:
             text/plain:
               schema: {type: string}

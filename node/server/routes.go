@@ -86,7 +86,7 @@ func (s *Server) routes() http.Handler {
 	probes := &healthChecker{node: s.cfg.Node, rehearsal: s.cfg.Rehearsal}
 	public.Handle(grpchealth.NewHandler(probes))
 	public.Handle("GET /metrics", rpc.metricsHandler())
-	public.Handle("GET /livez", probe(func(context.Context) error { return nil }))
+	public.Handle("GET /livez", s.livez())
 	public.Handle("GET /readyz", probes.readyz())
 	public.Handle("GET /openapi.json", rpc.plain(getOpenAPIJSON))
 	public.Handle("GET /openapi.yaml", rpc.plain(getOpenAPIYAML))

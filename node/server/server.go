@@ -57,6 +57,8 @@ type Config struct {
 	// History, if not nil, returns the history in which the node acknowledges events, or the zero value if it doesn't
 	// know that yet. Once known, it must not change.
 	History func() api.History
+	// HasLeader, if not nil, reports whether the node knows a leader at this moment. It must not block.
+	HasLeader func() bool
 	// Rehearsal refuses applications' events, and fails the checks of load balancers.
 	Rehearsal bool
 	// Lab serves the routes under /v1/lab. If it is nil, they are unimplemented.
