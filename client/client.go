@@ -31,6 +31,7 @@ type Client struct {
 	endpoints  []*endpoint
 	roads      *roads
 	detector   *proxyDetector
+	prober     *prober
 	ownHTTP    *transport // nil if the caller provided one
 	audited    bool       // `exonode audit run` started this process
 	away       bool       // and keeps the node from answering
@@ -81,6 +82,7 @@ func New(cfg Config) (*Client, error) {
 		c.away = true
 		c.cfg.RetryFor = awayFor
 	}
+	c.prober = newProber(c.endpoints, c.askNode)
 	c.roads = newRoads(c)
 	return c, nil
 }
@@ -91,6 +93,7 @@ func (c *Client) Close() error {
 	c.roads.close()
 	c.cancel()
 	c.wg.Wait()
+	c.prober.close()
 	if c.ownHTTP != nil {
 		c.ownHTTP.close()
 	}

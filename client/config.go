@@ -62,6 +62,7 @@ type Config struct {
 	// seconds.
 	RetryFor time.Duration
 	// Stall is how long a node may leave events unanswered before they are sent to another node.
+	// With several addresses, they move much sooner if the node is silent or has no leader.
 	// The default is 10 seconds, or less if RetryFor would otherwise not leave time for each
 	// address.
 	Stall time.Duration

@@ -17,7 +17,7 @@ import (
 // to read. Durable senders call it to strip their copies.
 func (r Reader) Erased(ctx context.Context, from, since uint64) (resend.Erased, error) {
 	req := &exonodev1.HeadRequest{Consistency: r.consistency(), ErasedFrom: from, ErasedSince: &since}
-	return fetch(ctx, r, (*services).Head, req, func(res *exonodev1.HeadResponse, address string) (resend.Erased, error) {
+	return fetchAs(ctx, r, brief, (*services).Head, req, func(res *exonodev1.HeadResponse, address string) (resend.Erased, error) {
 		h, err := fromHead(res.GetHead())
 		if err != nil {
 			return resend.Erased{}, &VerifyError{address, h.Size, err.Error()}

@@ -61,6 +61,12 @@ func (c *Client) newEndpoint(u *url.URL) *endpoint {
 	}
 }
 
+// isRelay reports whether the address is a relay's socket.
+func (ep *endpoint) isRelay() bool {
+	_, isSocket := parseSocket(ep.address)
+	return isSocket
+}
+
 func (c *Client) newServices(base string) *services {
 	hc := authorized{c, c.http}
 	streams := authorized{c, &http.Client{Transport: coalescer{c.detector}}}

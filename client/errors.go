@@ -311,11 +311,14 @@ func (a Attempt) Brief() string {
 	var errno syscall.Errno
 	var dns *net.DNSError
 	var ce *connect.Error
+	var left *departure
 	switch {
 	case wraps[*api.Error](err):
 		return string(api.CodeOf(err))
 	case proxyError(err) != nil:
 		return proxyError(err).Error()
+	case errors.As(err, &left):
+		return left.Error()
 	case errors.Is(err, errStalled):
 		return errStalled.Error()
 	case errors.Is(err, errSpeaksTLS):

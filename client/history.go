@@ -186,8 +186,7 @@ const askTimeout = time.Second
 // ask reads the node's head, and reports whether it has learnt the history. The read is linearizable, since a node that
 // is catching up may have the head of an earlier epoch.
 func (s *streamHistory) ask(ctx context.Context) bool {
-	_, relay := parseSocket(s.ep.address)
-	if relay || time.Now().Before(s.askAfter) {
+	if s.ep.isRelay() || time.Now().Before(s.askAfter) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(askTimeout, s.c.cfg.Stall/4))

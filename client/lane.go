@@ -62,6 +62,8 @@ type lane struct {
 	packed int
 	// guards are the histories that the last message's calls expect. The sender owns them.
 	guards []api.History
+	// wait tells the prober about the calls in flight. The sender replaces it between two streams.
+	wait *wait
 
 	mu sync.Mutex // guards the fields below
 	// queue holds the calls to send, inflight those that were sent, in order. again holds the calls
@@ -165,14 +167,15 @@ func (l *lane) run() {
 	if !l.c.cfg.Spread {
 		at = int(l.c.writing.Load())
 	}
-	failures := 0 // since the last progress
+	failures := 0        // since the last progress
+	var left []*endpoint // the nodes that the prober has made the lane leave since then
 	for l.awaitWork(ctx) {
 		ep := l.c.endpoints[at%n]
 		before := l.answered()
 		used := l.c.credential()
 		l.c.discover(ctx, l.c.endpoints)
 		turn := ep.host.Turn()
-		opened, err := l.session(ctx, ep, used)
+		opened, err := l.session(ctx, ep, used, slices.Contains(left, ep))
 		if ctx.Err() != nil {
 			break
 		}
@@ -190,6 +193,7 @@ func (l *lane) run() {
 			pace.reset()
 			failures = 0
 			tried = tried[:0]
+			left = nil
 		}
 		tried = appendAttempt(tried, ep.place(turn), err)
 		l.c.failOver(ctx, ep, turn, err)
@@ -200,11 +204,17 @@ func (l *lane) run() {
 			continue
 		}
 		waiting := l.ended(ep, err, tried, opened, served)
-		if api.ReasonOf(err) == api.Rehearsal { // reads about these events, as for their checkpoint, must move on too
-			l.c.current.CompareAndSwap(uint32(at), uint32((at+1)%n))
+		next := (at + 1) % n
+		d, departed := errors.AsType[*departure](err)
+		if departed {
+			left = append(left, ep)
+			next = d.to
 		}
-		l.c.writing.CompareAndSwap(uint32(at), uint32((at+1)%n))
-		at = (at + 1) % n
+		if departed || api.ReasonOf(err) == api.Rehearsal { // reads about these events, as for their checkpoint, must move on too
+			l.c.current.CompareAndSwap(uint32(at), uint32(next))
+		}
+		l.c.writing.CompareAndSwap(uint32(at), uint32(next))
+		at = next
 		if waiting == 0 {
 			continue
 		}
@@ -268,6 +278,7 @@ func (l *lane) take(buf []byte) ([]byte, int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := 0
+	before := len(buf)
 	l.guards = l.guards[:0]
 	if l.hold {
 		return buf, 0
@@ -293,6 +304,7 @@ func (l *lane) take(buf []byte) ([]byte, int) {
 		buf = append(buf, k.frame...)
 		n++
 	}
+	l.wait.sent(n, len(buf)-before)
 	return buf, n
 }
 
@@ -331,6 +343,7 @@ func (l *lane) release(ep *endpoint) {
 func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call, error) {
 	var leave error
 	var seen uint64
+	bytes := 0
 	l.mu.Lock()
 	if len(acks) > l.inflight.len() {
 		n := l.inflight.len()
@@ -341,6 +354,7 @@ func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call
 		a := &acks[i]
 		k := l.inflight.pop()
 		k.flying = false
+		bytes += len(k.frame)
 		failed := a.Err
 		open := k.sent // an earlier attempt may have committed the event
 		k.sent = k.sent || failed == nil || !didNothing(failed)
@@ -378,6 +392,7 @@ func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call
 		settled = append(settled, k)
 	}
 	l.quiet = time.Now()
+	l.wait.answered(len(acks), bytes)
 	more := l.queue.len() > 0 || l.hold
 	l.mu.Unlock()
 	l.c.observe(seen)

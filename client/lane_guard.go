@@ -47,7 +47,7 @@ func (g *streamGuard) learn(ctx context.Context) error {
 		g.history = direct.history
 		return nil
 	}
-	if _, relay := parseSocket(g.ep.address); relay || time.Since(g.asked) < guardFresh {
+	if g.ep.isRelay() || time.Since(g.asked) < guardFresh {
 		return nil
 	}
 	res, err := g.ep.rpc().Head(ctx, &exonodev1.HeadRequest{Epoch: new(uint64)}) // linearizable

@@ -19,6 +19,7 @@ func (l *lane) noteRate(refusal error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.progress++
+	l.wait.answered(0, 0)
 	l.quiet = time.Now()
 	l.failure = refusal
 	l.failing = time.Time{}

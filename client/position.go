@@ -27,7 +27,7 @@ type Position struct {
 // is an [*api.Error] with the code api.Precondition. It needs no right to read entries.
 func (r Reader) Continues(ctx context.Context, p Position) (Head, error) {
 	req := &exonodev1.HeadRequest{Consistency: r.consistency(), Epoch: &p.Epoch, Size: p.Next}
-	return fetch(ctx, r, (*services).Head, req, func(res *exonodev1.HeadResponse, address string) (Head, error) {
+	return fetchAs(ctx, r, brief, (*services).Head, req, func(res *exonodev1.HeadResponse, address string) (Head, error) {
 		h, err := fromHead(res.GetHead())
 		if err != nil {
 			return h, &VerifyError{address, h.Size, err.Error()}

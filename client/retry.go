@@ -17,6 +17,7 @@ type mode uint8
 const (
 	once       mode = iota // a write that must not be repeated
 	repeatable             // a read
+	brief                  // a read that a node answers at once, so that it leaves a silent node as events do
 	idempotent             // a write that takes effect once, however often it is repeated
 	lengthy                // like idempotent, but an attempt gets all the time
 )
@@ -25,7 +26,7 @@ const (
 // retried if the attempt certainly had no effect.
 func (m mode) classify(err error) class {
 	switch m {
-	case repeatable:
+	case repeatable, brief:
 		return classifyCall(err)
 	case idempotent, lengthy:
 		return classifyWrite(err)
@@ -57,7 +58,12 @@ func invoke[Req, Res any](ctx context.Context, r Reader, m mode, method func(*se
 // fetch is invoke for a repeatable method whose response needs verification. check gets the address of
 // the node that sent it. If check returns a *VerifyError, no other node is asked.
 func fetch[Req, Res, T any](ctx context.Context, r Reader, method func(*services, context.Context, *Req) (*Res, error), req *Req, check func(res *Res, address string) (T, error)) (T, error) {
-	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (zero T, _ error) {
+	return fetchAs(ctx, r, repeatable, method, req, check)
+}
+
+// fetchAs is fetch with a choice between repeatable and brief.
+func fetchAs[Req, Res, T any](ctx context.Context, r Reader, m mode, method func(*services, context.Context, *Req) (*Res, error), req *Req, check func(res *Res, address string) (T, error)) (T, error) {
+	return try(ctx, r, m, func(ctx context.Context, ep *endpoint) (zero T, _ error) {
 		res, err := method(ep.rpc(), ctx, req)
 		if err != nil {
 			return zero, err
@@ -87,6 +93,9 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	limits := attemptLimits{}
 	var unknown error // of an attempt that may have taken effect; it is the result if all later attempts fail too
 	open := false     // a write may have taken effect without an answer
+	if m == brief && n > 1 {
+		call = leaving(c.prober, call)
+	}
 	for failures := 0; ; {
 		ep := endpoints[at%n]
 		used := c.credential()
@@ -119,7 +128,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 		if api.CodeOf(err) == api.UnknownOutcome {
 			unknown = err
 		}
-		open = open || m != repeatable && mayHaveWritten(err)
+		open = open || m != repeatable && m != brief && mayHaveWritten(err)
 		place := ep.place(turn)
 		c.failOver(ctx, ep, turn, err)
 		tried = appendAttempt(tried, place, err)
@@ -145,7 +154,9 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 		}
 		c.log.Debug("call failed; will retry", "address", place, "error", err)
 		failures++
-		if cl == elsewhere {
+		if d, departed := errors.AsType[*departure](err); departed {
+			at = d.to
+		} else if cl == elsewhere {
 			at++
 		}
 		if cl == later || failures%n == 0 {

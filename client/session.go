@@ -14,20 +14,24 @@ import (
 
 // session sends the queued calls to one node and handles the answers until the stream ends. It
 // returns the reason, after the receiver has ended. If the credential used is replaced, that is errRenewed.
-func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) (opened bool, _ error) {
+// If stays is set, the prober doesn't end the session before its first answer.
+func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential, stays bool) (opened bool, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	l.wait = l.c.prober.watch(ep, stays, cancel)
+	defer l.wait.end()
 	// The first message is in flight while the stream opens, so a silent node counts as stalled.
 	var first rawRequest
 	l.pack(&first, ep)
 	l.c.wg.Go(func() { l.watchStall(ctx, cancel) })
 	stream, err := l.c.openStream(ctx, ep)
 	if err != nil {
-		if errors.Is(context.Cause(ctx), errStalled) {
-			return false, errStalled
+		if cause := context.Cause(ctx); errors.Is(cause, errStalled) {
+			return false, cause
 		}
 		return false, fromConnect(err)
 	}
+	l.wait.answered(0, 0)
 	if batches, ok := stream.(*batchStream); ok {
 		batches.aboveRate = l.noteRate
 	}
@@ -50,7 +54,7 @@ func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) (ope
 	case errors.Is(cause, errReceiver):
 		return true, fromConnect(reason)
 	case errors.Is(cause, errStalled):
-		return true, errStalled
+		return true, cause
 	}
 	return true, fromConnect(err)
 }

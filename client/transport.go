@@ -31,6 +31,7 @@ type transport struct {
 	proxy  func(*http.Request) (*url.URL, error) // Config.Proxy
 	// cleartext carries the requests that use neither TLS nor Config.Proxy.
 	cleartext *cleartext
+	probes    probePool
 	// hosts has the endpoints' hosts, by host and port. Only New changes it.
 	hosts map[string]*outbound.Host
 
