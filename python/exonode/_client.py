@@ -123,8 +123,7 @@ class Client:
 
     def close(self) -> None:
         """Closes idle connections. Calling it is optional."""
-        for node in self._transport.nodes:
-            node.close()
+        self._transport.close()
 
     def __enter__(self) -> Client:
         return self

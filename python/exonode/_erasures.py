@@ -54,7 +54,7 @@ class ErasureFollower:
     def _follow(self, history: str, transport: Transport, stop: threading.Event) -> None:
         cursor = self._cursor = self._cursor_in(history)
         while cursor:
-            answer = transport.retry(functools.partial(ask_erased, since=cursor.since, lowest=cursor.lowest), stop)
+            answer = transport.retry(functools.partial(ask_erased, since=cursor.since, lowest=cursor.lowest), stop, size=0)
             if not answer or answer.history != history or answer.until <= cursor.since:
                 return
             for start in range(0, len(answer.sequences), ROWS_PER_READ):

@@ -11,6 +11,8 @@ import ssl
 import threading
 from typing import Any
 
+from ._waits import using
+
 _failures = itertools.count(1)
 
 
@@ -71,6 +73,7 @@ def _connect(family: int, address: Any, limit: float | None) -> socket.socket:
     sock = socket.socket(family, socket.SOCK_STREAM)
     try:
         sock.settimeout(limit)
+        using(sock)
         sock.connect(address)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     except BaseException:

@@ -86,7 +86,7 @@ class Resender:
         histories = self._kept.histories()
         if not histories and not self._outbox._deferred.count():
             return
-        current, others = self._transport.retry(lambda node, limit: _survey(node, limit, histories), self._stop)
+        current, others = self._transport.retry(lambda node, limit: _survey(node, limit, histories), self._stop, size=0)
         self._history = current
         if not current and self._first_time(_UNCHECKED):
             log.warning(_UNCHECKED)

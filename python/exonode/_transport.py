@@ -24,7 +24,10 @@ from ._doubt import Undelivered, doubted, leaves_doubt
 from ._errors import Error, Refused, Unavailable, from_json, is_above_rate, refuses_credential
 from ._history import Histories
 from ._hosts import Host, connection_to
+from ._leaving import HAS_LEADER, NO_LEADER, UNSTATED, Answer
+from ._prober import Prober
 from ._settings import Address, log
+from ._waits import Wait, using
 
 T = TypeVar("T")
 Idle = list[tuple[object, http.client.HTTPConnection]]
@@ -33,6 +36,7 @@ MAX_BODY = 8 << 20  # as on a node
 _AGENT = "exonode-python/0.6.0 rules/7"  # the release, and the newest rules that its verifier knows
 _MAX_ANSWER = 64 << 20
 _FIRST_LIMIT = 5.0  # seconds for a node's answer. The limit doubles when all nodes have failed.
+_PROBE_LIMIT = 3.0
 _MAX_IDLE = 8
 _MAX_RETRY_AFTER = 60.0  # a maintenance page may ask for hours, although the nodes return sooner
 _JSON = {"Content-Type": "application/json"}
@@ -59,6 +63,14 @@ class _NotConnected(Undelivered, http.client.HTTPException):
 
 class _ConnectionLost(ConnectionError):
     """A reused connection broke during a POST. Usually, the node closed it just before, but the request may have arrived."""
+
+
+class _Left(OSError):
+    """The prober has ended an attempt."""
+
+    def __init__(self, reason: str, to: int) -> None:
+        super().__init__(reason)
+        self.to = to
 
 
 class _UnixConnection(http.client.HTTPConnection):
@@ -100,6 +112,12 @@ class Node:
 
     def close(self) -> None:
         _close(self._idle)
+
+    def for_probes(self) -> Node:
+        """Returns a node with its own connections, which sends no token."""
+        node = Node(self.address, lambda _: "", self._tls)
+        node.host = self.host
+        return node
 
     def leave_address(self) -> None:
         """Sends the next request to another of the host's addresses than this thread's last one."""
@@ -198,6 +216,7 @@ class Node:
                 connection.close()
                 continue
             try:
+                using(connection.sock)
                 if body is not None and not was:
                     self._connect(connection, limit)
                 with self._noticing_silence():
@@ -210,6 +229,8 @@ class Node:
                 if body is not None:
                     raise _ConnectionLost("the connection broke") from error
                 continue
+            finally:
+                using(None)
             if len(self._idle) < _MAX_IDLE:
                 self._idle.append((owner, connection))
             else:
@@ -365,6 +386,14 @@ class Transport:
         self._resting: dict[Node, float] = {}  # until when a proxy has asked all calls to wait
         for node in nodes:
             node.share_network(nodes)
+        self._prober = _prober_of(nodes, self._resting)
+
+    def close(self) -> None:
+        """Closes idle connections."""
+        for node in self.nodes:
+            node.close()
+        if self._prober:
+            self._prober.close()
 
     def leave(self, node: Node) -> None:
         """Makes the next request start at another node."""
@@ -420,15 +449,33 @@ class Transport:
                 raise doubted(error) from None
             raise
 
-    def retry(self, attempt: Callable[[Node, float], T], stop: threading.Event | None = None) -> T:
+    def _watched(self, node: Node, attempt: Callable[[Node, float], T], limit: float, size: int) -> T:
+        """Makes an attempt that raises _Left if it should continue at another node."""
+        assert self._prober
+        wait = Wait(size)
+        try:
+            with self._prober.watching(self.nodes.index(node), wait):
+                result = node.with_token(attempt, limit)
+                if not wait.departure:  # some attempts make a result of a failure
+                    return result
+                raise ConnectionAbortedError()
+        except FAILURES as error:
+            if wait.departure:
+                raise _Left(wait.departure.reason, wait.departure.to) from error
+            raise
+
+    def retry(self, attempt: Callable[[Node, float], T], stop: threading.Event | None = None, size: int | None = None) -> T:
         """Calls attempt with a node and a time limit, until it gets an answer that isn't a transient failure.
 
         stop: ends the retries once it is set.
+        size: the bytes to send, if a node answers the request at once. It then leaves a silent node early, but each node only once.
         """
         deadline, limit, first = time.monotonic() + self.timeout, _FIRST_LIMIT, self._current
         failed: dict[Node, Exception] = {}
         pause = pauses(0.05, 2)
+        departed: set[Node] = set()
         while True:
+            moved = False
             may_recover = False  # failed has only the last error of a host's addresses
             for node in self._round(first):
                 left = deadline - time.monotonic()
@@ -440,8 +487,11 @@ class Transport:
                     failed[node] = rest
                     continue
                 alone = len(self.nodes) == 1 and node.is_one_machine()
+                allowed = min(limit, left if alone else max(left / 2, 0.05))
                 try:
-                    return node.with_token(attempt, min(limit, left if alone else max(left / 2, 0.05)))
+                    if size is None or not self._prober or node in departed:
+                        return node.with_token(attempt, allowed)
+                    return self._watched(node, attempt, allowed, size)
                 except FAILURES as raised:
                     error = _cause(raised)
                     log.debug("request to %s failed: %s", node.address, error)
@@ -455,6 +505,13 @@ class Transport:
                         first = self.nodes.index(node)  # the node works, so wait for it
                         break
                     self.leave(node)
+                    if isinstance(error, _Left):
+                        departed.add(node)
+                        first = self._current = error.to
+                        moved = True
+                        break
+            if moved:
+                continue
             if not may_recover and all(_diagnosis(error)[1] for error in failed.values()):
                 raise _unavailable("no address leads to a node", failed)
             asked = [error.retry_after for error in failed.values() if isinstance(error, Error) and error.code]
@@ -462,6 +519,29 @@ class Transport:
             wait = max(next(pause), first_rested, *asked)
             sleep(min(wait, deadline - time.monotonic()), stop)
             limit = min(2 * limit, 60)
+
+
+def _prober_of(nodes: Sequence[Node], resting: Mapping[Node, float]) -> Prober | None:
+    """Returns None unless there are several addresses. A relay's socket rules it out too: events would overtake its queue."""
+    if len(nodes) < 2 or any(node.address.scheme == "unix" for node in nodes):
+        return None
+    probed = [node.for_probes() for node in nodes]
+
+    def ask(at: int) -> Answer | None:
+        asked = time.monotonic()
+        if resting.get(nodes[at], 0) > asked:
+            raise Unavailable("a proxy has asked for a pause")
+        response, _ = probed[at].request("/livez", _PROBE_LIMIT)
+        if response.status != 200:
+            return None
+        leader = {"true": HAS_LEADER, "false": NO_LEADER}.get(response.getheader("Exonode-Has-Leader", ""), UNSTATED)
+        return Answer(asked, time.monotonic() - asked, leader)
+
+    def hang_up() -> None:
+        for node in probed:
+            node.close()
+
+    return Prober(len(nodes), ask, hang_up)
 
 
 def checked(body: str) -> bytes:

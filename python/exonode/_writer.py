@@ -82,10 +82,11 @@ class Delivery:
 
     def _send_batch(self, batch: Sequence[Encoded]) -> None:
         """If a batch is refused for its content or size, this halves it until it has found the events at fault."""
-        if not self._sendable(batch):
+        size = sum(len(event.text) for event in self._sendable(batch))
+        if not size:
             return
         try:
-            self._transport.retry(lambda node, limit: self._attempt(node, limit, batch), self._stop)
+            self._transport.retry(lambda node, limit: self._attempt(node, limit, batch), self._stop, size)
         except Refused as error:
             if error.code not in ("too_large", "malformed"):
                 raise

@@ -7,6 +7,7 @@ import os
 import ssl
 import threading
 import unittest
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Callable, NamedTuple
 from unittest import mock
@@ -47,12 +48,23 @@ class Case(unittest.TestCase):
         patch.start()
         self.addCleanup(patch.stop)
 
-    def serve(self, script: Script = accept, tls: ssl.SSLContext | None = None) -> tuple[str, list[Request]]:
-        """Returns a new server's address, and the list of the requests that it gets."""
+    def serve(self, script: Script = accept, tls: ssl.SSLContext | None = None, probes: bool = False) -> tuple[str, list[Request]]:
+        """Returns a new server's address, and the list of the requests that it gets.
+
+        probes: pass /livez to the script too. On a busy machine, any request may cause some.
+        """
         seen: list[Request] = []
 
         class Handler(BaseHTTPRequestHandler):
+            def handle(self) -> None:
+                with suppress(ConnectionError):  # the client has left
+                    super().handle()
+
             def do_GET(self) -> None:
+                if self.path == "/livez" and not probes:
+                    self.send_response(200)
+                    self.end_headers()
+                    return
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 seen.append(Request(self.path, dict(self.headers.items()), body and json.loads(body)))
                 if answer := script(seen[-1]):

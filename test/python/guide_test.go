@@ -14,7 +14,7 @@ const waits = `request (\d+)`
 // TestClientSuite runs the client's own tests.
 func TestClientSuite(t *testing.T) {
 	a := startCluster(t).app(t)
-	t.Log(a.start(`import unittest; unittest.main(None, argv=["", "test_transport", "test_workspaces", "test_writer", "test_silence", "test_hosts", "test_proxy", "test_guard", "test_history", "test_cluster"])`,
+	t.Log(a.start(`import unittest; unittest.main(None, argv=["", "test_transport", "test_workspaces", "test_writer", "test_silence", "test_leaving", "test_hosts", "test_proxy", "test_guard", "test_history", "test_cluster"])`,
 		"EXONODE_TOKEN_FILE="+a.credential("operator.token")).finish())
 	a.Judge()
 }
