@@ -70,7 +70,7 @@ export function askErased(transport, since, from, options) {
 		return { history, size: Number(head.size), erased: erased.map(Number), until: Number(erasedUntil) };
 	};
 	const final = (/** @type {unknown} */ cause) => Promise.reject(new Refused("the node has not said what is erased", { cause }));
-	return transport.retry((send) => ask(send).catch(final), options).catch(() => undefined);
+	return transport.retry((send) => ask(send).catch(final), options, { size: 0 }).catch(() => undefined);
 }
 
 /** @param {string} a @param {string} b */

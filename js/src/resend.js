@@ -118,7 +118,7 @@ export class Resender {
 	async #catchUp(round) {
 		const histories = await this.#kept.histories();
 		if (histories.length === 0 && (await this.#deferred.count()) === 0) return false;
-		const { current, others } = await this.#transport.retry((send) => survey(send, histories), round.options);
+		const { current, others } = await this.#transport.retry((send) => survey(send, histories), round.options, { size: 0 });
 		this.#history = current;
 		round.report.history = current;
 		if (!current) warnOnce(unchecked);

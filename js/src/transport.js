@@ -2,6 +2,7 @@
 // Sends a request to one node after another. Every request of this package can be repeated safely.
 
 /** @import * as api from "../types/index.js" */
+/** @import { Departure } from "./leaving.js" */
 /** @import { Address, Settings } from "./settings.js" */
 
 import * as http from "node:http";
@@ -9,9 +10,10 @@ import * as https from "node:https";
 import { clearTimeout, setTimeout } from "node:timers";
 import { Refused, Unauthorized, Unavailable } from "./errors.js";
 import { delayedType, Exchange } from "./exchange.js";
-import { isAboveRate, Misdirected, wroteNothing } from "./failures.js";
+import { isAboveRate, Misdirected, Silent, wroteNothing } from "./failures.js";
 import { Host } from "./hosts.js";
 import { checkDuration } from "./options.js";
+import { askLivez, Prober } from "./prober.js";
 import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
 
 /**
@@ -39,6 +41,9 @@ import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
  * @property {number} open  The attempts that may have written something: those that run, or got no clear answer.
  * @property {string} question  The path of the running attempt's last request, if that is a question. The attempt has then written nothing.
  * @property {string} peer  The IP address at which the last attempt has failed, or "".
+ * @property {number | undefined} size  As for retry.
+ * @property {Set<Address>} left  The nodes that the prober has made it leave. It leaves each only once.
+ * @property {Departure | undefined} departure  Set if the prober has ended the last attempt.
  */
 
 /** The release, and the newest rules that its verifier knows. */
@@ -57,6 +62,10 @@ export class Transport {
 	/** Idle connections close after the timeout, before a firewall forgets them. */
 	#plain = new http.Agent({ keepAlive: true, timeout: 30_000 });
 	#secure = new https.Agent({ keepAlive: true, timeout: 30_000 });
+	/** Probes have their own connections, which expire sooner. */
+	#plainProbes = new http.Agent({ keepAlive: true, timeout: 10_000 });
+	#secureProbes = new https.Agent({ keepAlive: true, timeout: 10_000 });
+	#prober;
 	/** A burst of writes must not open a connection for each. */
 	#writes = new Slots(64);
 	/** @type {Map<Address, {until: number, error: Unavailable}>} The addresses whose proxy has answered with Retry-After. */
@@ -69,6 +78,17 @@ export class Transport {
 		this.nodes = settings.addresses;
 		this.#hosts = new Map(this.nodes.map((node) => [node, new Host(node)]));
 		this.timeoutMs = settings.timeoutMs;
+		// Events that left a relay's socket would overtake its queue.
+		const mayLeave = this.nodes.length > 1 && this.nodes.every((node) => "host" in node.target);
+		this.#prober = mayLeave ? new Prober(this.nodes.map((node) => () => this.#probe(node))) : undefined;
+	}
+
+	/** @param {Address} node */
+	async #probe(node) {
+		const rest = this.#resting.get(node);
+		if (rest && performance.now() < rest.until) throw rest.error;
+		const agent = node.secure ? this.#secureProbes : this.#plainProbes;
+		return askLivez(node.secure, { ...this.#requestOptions({ path: "" }, node, ""), agent });
 	}
 
 	/** How many IP addresses the nodes are known to have. */
@@ -96,7 +116,8 @@ export class Transport {
 	}
 
 	#idle() {
-		return [this.#plain, this.#secure].flatMap((agent) => Object.values(agent.freeSockets).flat());
+		const agents = [this.#plain, this.#secure, this.#plainProbes, this.#secureProbes];
+		return agents.flatMap((agent) => Object.values(agent.freeSockets).flat());
 	}
 
 	/**
@@ -119,12 +140,23 @@ export class Transport {
 	 * Repeats an attempt until it ends with anything but Unavailable, or the time is over. That includes the wait for a slot.
 	 * @template T
 	 * @param {Attempt<T>} attempt @param {api.CallOptions} options
-	 * @param {string} [line]  For a write, the line in which it waits for a slot.
+	 * @param {object} [request]
+	 * @param {string} [request.line]  For a write, the line in which it waits for a slot.
+	 * @param {number} [request.size]  The bytes to send, if a node answers the request at once. It then leaves a silent node early.
 	 */
-	async retry(attempt, { signal, timeoutMs = this.timeoutMs }, line) {
+	async retry(attempt, { signal, timeoutMs = this.timeoutMs }, { line, size } = {}) {
 		checkDuration(timeoutMs, "timeoutMs");
 		/** @type {Call} */
-		const call = { failures: new Map(), writes: line !== undefined, open: 0, question: "", peer: "" };
+		const call = {
+			failures: new Map(),
+			writes: line !== undefined,
+			open: 0,
+			question: "",
+			peer: "",
+			size,
+			left: new Set(),
+			departure: undefined,
+		};
 		const end = new AbortController();
 		const forget = onAbort(signal, () => end.abort(signal?.reason));
 		const timer = setTimeout(() => end.abort(this.#unavailable(`the cluster is unavailable after ${timeoutMs} ms`, call)), timeoutMs);
@@ -160,7 +192,7 @@ export class Transport {
 	async #rounds(attempt, signal, timeoutMs, call) {
 		const several = this.nodes.length > 1 || this.nodes.some((node) => this.#hostOf(node).mayHaveSeveral);
 		const first = Math.min(firstSilence, several ? timeoutMs / 2 : Infinity);
-		for (let round = 0; ; round++) {
+		for (let round = 0; ; ) {
 			const silence = Math.min(first * 2 ** round, 60_000);
 			let mayPass = false;
 			for (const node of this.#round()) {
@@ -187,12 +219,19 @@ export class Transport {
 					if (asksToRest(error)) this.#resting.set(node, { until: performance.now() + error.retryAfterMs, error });
 					if (isAboveRate(error)) throw error; // the node works, so other workspaces stay there
 					this.leave(node, call.peer); // also after an abort, or callers with short deadlines would stay on a frozen node
+					if (call.departure) break;
 				}
+			}
+			if (call.departure) {
+				this.#current = call.departure.to;
+				call.departure = undefined;
+				continue;
 			}
 			const errors = [...call.failures.values()];
 			const asked = Math.max(...errors.map((error) => (asksToRest(error) ? 0 : error.retryAfterMs)));
 			if (!mayPass) throw this.#unavailable("no address leads to a node", call);
 			await pause(Math.max(backoff(round, 2000), asked), signal);
+			round++;
 		}
 	}
 
@@ -235,16 +274,23 @@ export class Transport {
 		const send = async (request) => {
 			call.question = request.question ? request.path : "";
 			signal.throwIfAborted();
+			if (call.departure) throw new Silent(call.departure.reason);
 			exchange = new Exchange(node.secure, this.#requestOptions(request, node, token), silence, () => this.close());
 			await exchange.begin(request.body, request.slow ?? false);
 			return exchange;
 		};
+		const depart = (/** @type {Departure} */ departure) => {
+			call.departure = departure;
+			call.left.add(node);
+			exchange?.close();
+		};
 		try {
-			return await attempt(send, node);
+			if (call.size === undefined || !this.#prober || call.left.has(node)) return await attempt(send, node);
+			return await this.#prober.watch(this.nodes.indexOf(node), { size: call.size, depart }, () => attempt(send, node));
 		} catch (error) {
 			call.peer = exchange?.peer ?? "";
 			exchange?.close();
-			throw error;
+			throw call.departure ? new Silent(call.departure.reason) : error;
 		} finally {
 			forget();
 		}

@@ -74,8 +74,9 @@ export class Writer {
 		const remaining = () => allowed.filter(isOpen);
 		const [first] = allowed;
 		if (!first) return;
+		const request = { line: first.workspace, size: allowed.reduce((sum, event) => sum + event.text.length, 0) };
 		try {
-			await this.#transport.retry((send, node) => this.#post(send, node.name, remaining(), job), options, first.workspace);
+			await this.#transport.retry((send, node) => this.#post(send, node.name, remaining(), job), options, request);
 		} catch (error) {
 			if (!(error instanceof Refused && ["too_large", "malformed"].includes(error.code))) throw error;
 			const events = remaining();

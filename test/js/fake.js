@@ -14,11 +14,15 @@ import { text } from "node:stream/consumers";
  */
 
 /**
- * Starts a server for one test, and returns its address.
+ * Starts a server for one test, and returns its address. The handler gets /livez only with `probes`, since any request may
+ * cause some on a busy machine.
  * @param {Test} t @param {Handler} handler @param {http.Server} server
  */
-export async function serve(t, handler, server = http.createServer(), { host = "127.0.0.1", port = 0 } = {}) {
-	server.on("request", async (request, response) => handler(response, request, await text(request).catch(() => "")));
+export async function serve(t, handler, server = http.createServer(), { host = "127.0.0.1", port = 0, probes = false } = {}) {
+	server.on("request", async (request, response) => {
+		if (request.url === "/livez" && !probes) return response.end();
+		return handler(response, request, await text(request).catch(() => ""));
+	});
 	await once(server.listen(port, host), "listening");
 	t.after(() => {
 		server.close();
