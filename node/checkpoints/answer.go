@@ -1,6 +1,8 @@
 package checkpoints
 
 import (
+	"bytes"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,6 +16,9 @@ import (
 // AnswerWitness answers a request to cosign, according to c2sp.org/tlog-witness.
 func AnswerWitness(w *signing.Witness, body []byte) nodeapi.WitnessAnswer {
 	r, err := tlogwitness.Parse(body)
+	if err != nil && hasFalseEmptyTree(body) {
+		return refusal(http.StatusUnprocessableEntity, err)
+	}
 	if err != nil {
 		return refusal(http.StatusBadRequest, err)
 	}
@@ -30,12 +35,22 @@ func AnswerWitness(w *signing.Witness, body []byte) nodeapi.WitnessAnswer {
 		return refusal(http.StatusForbidden, err)
 	case errors.Is(err, signing.ErrRequest):
 		return refusal(http.StatusBadRequest, err)
-	case errors.Is(err, chain.ErrProof):
+	case errors.Is(err, chain.ErrProof), errors.Is(err, signing.ErrContradicts):
 		return refusal(http.StatusUnprocessableEntity, err)
-	case errors.Is(err, signing.ErrContradicts):
-		return refusal(http.StatusConflict, err)
 	}
 	return refusal(http.StatusInternalServerError, err)
+}
+
+// hasFalseEmptyTree reports whether a request's checkpoint has size 0, but not the root of the empty tree. Our parser
+// refuses such a checkpoint as malformed, but the specification counts it among the inconsistent ones.
+func hasFalseEmptyTree(request []byte) bool {
+	_, note, _ := bytes.Cut(request, []byte("\n\n"))
+	lines := bytes.SplitN(note, []byte("\n"), 4)
+	if len(lines) < 4 || string(lines[1]) != "0" {
+		return false
+	}
+	root, err := base64.StdEncoding.Strict().DecodeString(string(lines[2]))
+	return err == nil && len(root) == len(chain.Hash{}) && chain.Hash(root) != chain.EmptyRoot()
 }
 
 func refusal(status int, err error) nodeapi.WitnessAnswer {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"strings"
 	"sync"
@@ -140,17 +141,35 @@ func (o *outside) request(ctx context.Context, note *checkpoint.Note) (checkpoin
 	if err != nil {
 		return checkpoint.Signature{}, err
 	}
-	switch {
-	case resp.StatusCode == http.StatusConflict && resp.Header.Get("Content-Type") == tlogwitness.SizeType:
-		size, err := tlogwitness.ParseSize(strings.TrimSuffix(string(body), "\n"))
-		if err != nil {
-			return checkpoint.Signature{}, err
-		}
-		return checkpoint.Signature{}, &signing.SizeError{Size: size}
-	case resp.StatusCode != http.StatusOK:
-		return checkpoint.Signature{}, fmt.Errorf("the witness responded with %s: %.200s", resp.Status, strings.TrimSpace(string(body)))
+	if resp.StatusCode != http.StatusOK {
+		return checkpoint.Signature{}, witnessRefusal(resp, strings.TrimSpace(string(body)), r.Old)
 	}
 	return o.cosignature(note, body)
+}
+
+// errOtherTree means that a witness can't reconcile a checkpoint with the one that it cosigned last.
+var errOtherTree = errors.New("the witness has cosigned a tree that this chain does not extend: the cluster has lost entries, or someone signs a different chain with the log's key")
+
+// witnessRefusal returns the error for a response other than 200 to a request from size old. Witnesses answer another
+// root at the same size with 422. Those that follow an earlier specification use 409, with or without their size.
+func witnessRefusal(resp *http.Response, body string, old uint64) error {
+	media, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")) // "" if it is malformed
+	conflict := resp.StatusCode == http.StatusConflict
+	if conflict && media == tlogwitness.SizeType {
+		size, err := tlogwitness.ParseSize(body)
+		if err != nil {
+			return err
+		}
+		if size != old {
+			return &signing.SizeError{Size: size}
+		}
+		body = fmt.Sprint("size ", size)
+	}
+	err := fmt.Errorf("the witness responded with %s: %.200s", resp.Status, body)
+	if old > 0 && (conflict || resp.StatusCode == http.StatusUnprocessableEntity) {
+		return fmt.Errorf("%w (%w)", errOtherTree, err)
+	}
+	return err
 }
 
 // signedByLog returns a note with only the log's signatures. Witnesses don't need the

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -276,5 +277,32 @@ func TestOutsideRefused(t *testing.T) {
 				t.Errorf("asked %d times", asked)
 			}
 		})
+	}
+}
+
+// TestOutsideHasOtherRoot checks that the leader understands each way in which witnesses report another root at the
+// same size, and a size whose media type has a parameter.
+func TestOutsideHasOtherRoot(t *testing.T) {
+	note := &checkpoint.Note{Checkpoint: checkpoint.Checkpoint{Origin: "o", Size: 10, Root: chain.Hash{1}}}
+	type answer struct {
+		status            int
+		contentType, body string
+	}
+	size := answer{http.StatusConflict, tlogwitness.SizeType + "; charset=utf-8", "10\n"}
+	for _, last := range []answer{{http.StatusUnprocessableEntity, "text/plain", "no"}, {http.StatusConflict, "text/plain", "no"}, size} {
+		answers := []answer{size, last}
+		client := &http.Client{Transport: roundTripper(func(*http.Request) (*http.Response, error) {
+			next := answers[0]
+			answers = answers[1:]
+			rec := httptest.NewRecorder()
+			rec.Header().Set("Content-Type", next.contentType)
+			rec.WriteHeader(next.status)
+			_, err := io.WriteString(rec, next.body)
+			return rec.Result(), err
+		})}
+		o := newOutside(checkpoint.PolicyWitness{Name: "w", URL: "http://w"}, client, nil)
+		if _, err := o.ask(t.Context(), note); !errors.Is(err, errOtherTree) {
+			t.Errorf("%+v: %v", last, err)
+		}
 	}
 }

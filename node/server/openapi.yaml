@@ -1218,10 +1218,13 @@ paths:
             text/plain:
               schema: {type: string}
         "409":
-          description: The witness has another size, which it returns, or another tree.
+          description: The old size isn't that of the tree that the witness cosigned last. The body has that size.
           content:
             text/x.tlog.size:
               schema: {type: string, pattern: '^[0-9]+\n$'}
+        "422":
+          description: The proof is invalid, or the checkpoint contradicts the tree that the witness cosigned last.
+          content:
             text/plain:
               schema: {type: string}
         4XX: {$ref: '#/components/responses/WitnessError'}

@@ -72,14 +72,14 @@ func (w *Witness) Add(r *tlogwitness.Request) ([]checkpoint.Signature, error) {
 	if r.Old > p.Size {
 		return nil, fmt.Errorf("signing: %w: the old size %d is greater than the checkpoint's size %d", ErrRequest, r.Old, p.Size)
 	}
-	if (r.Old == 0 || r.Old == p.Size) && len(r.Proof) > 0 {
-		return nil, fmt.Errorf("signing: %w: a proof from size %d to %d must have no hashes", ErrRequest, r.Old, p.Size)
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	last, _ := w.memory.Last(p.Origin)
 	if last.Size != r.Old {
 		return nil, &SizeError{last.Size}
+	}
+	if (r.Old == 0 || r.Old == p.Size) && len(r.Proof) > 0 {
+		return nil, fmt.Errorf("signing: %w: a proof from size %d to %d must have no hashes", chain.ErrProof, r.Old, p.Size)
 	}
 	err = w.memory.Advance(p.Origin, Head{Size: p.Size, Root: p.Root}, func(last Head) error {
 		return chain.VerifyConsistency(last.Size, p.Size, last.Root, p.Root, r.Proof)

@@ -139,7 +139,7 @@ func TestWitnessRefuses(t *testing.T) {
 		"no proof":         {func(r *tlogwitness.Request) { r.Proof = nil }, 8, 10, log, chain.ErrProof},
 		"a longer proof":   {func(r *tlogwitness.Request) { r.Proof = append(r.Proof, chain.Hash{}) }, 8, 10, log, chain.ErrProof},
 		"another proof":    {func(r *tlogwitness.Request) { r.Proof[0][0]++ }, 8, 10, log, chain.ErrProof},
-		"a proof in place": {func(r *tlogwitness.Request) { r.Proof = []chain.Hash{{}} }, 8, 8, log, ErrRequest},
+		"a proof in place": {func(r *tlogwitness.Request) { r.Proof = []chain.Hash{{}} }, 8, 8, log, chain.ErrProof},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWitness(t, newDisk())
