@@ -48,7 +48,7 @@ func TestCostPerEvent(t *testing.T) {
 	}{
 		{"single", 200, 1, 0, cost{allocations: 340.2, allocated: 34360, bytes: 1703, syncs: 1.04}},
 		{"batch", 20, 100, 0, cost{allocations: 46.6, allocated: 10101, bytes: 1312, syncs: 0.014}},
-		{"compressed", 20, 100, time.Second, cost{allocations: 46.9, allocated: 10670, bytes: 1460, syncs: 0.018}},
+		{"compressed", 20, 100, time.Second, cost{allocations: 46.9, allocated: 10930, bytes: 1460, syncs: 0.018}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sim.Test(t, func(t *sim.T) {

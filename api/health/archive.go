@@ -99,7 +99,7 @@ func compression(c *cluster) (out []Problem) {
 		if why := s.GetUsage().GetProblem(); why != "" {
 			out = append(out, Problem{
 				CodeCompressionFailing, Warning, s.title, fmt.Sprintf("%s can't compress its entries, or erase payloads from compressed ones: %s", s.title, why),
-				"Check the disk with its data directory, and its free space. The node retries automatically.",
+				"Check the disk with its data directory, and its free space. If the compressed form is wrong, test the machine's memory, and report a bug. The node retries automatically.",
 			})
 		}
 	}

@@ -3,6 +3,8 @@ package segments
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"hash/crc32"
 	"slices"
 	"sync"
@@ -70,13 +72,18 @@ const (
 
 // zstdCodec makes its encoder and decoder when they are first needed.
 type zstdCodec struct {
-	encoder func() (*zstd.Encoder, error)
+	encoder func() (frameEncoder, error)
 	decoder func() (*zstd.Decoder, error)
+}
+
+// frameEncoder appends one zstd frame with the content src to dst. Its bytes may differ between releases.
+type frameEncoder interface {
+	EncodeAll(src, dst []byte) []byte
 }
 
 func newCodec() zstdCodec {
 	return zstdCodec{
-		encoder: sync.OnceValues(func() (*zstd.Encoder, error) {
+		encoder: sync.OnceValues(func() (frameEncoder, error) {
 			return zstd.NewWriter(nil,
 				// The next level saves 3% of the bytes, but its tables take a megabyte of the processor's cache.
 				zstd.WithEncoderLevel(zstd.SpeedFastest),
@@ -123,6 +130,18 @@ func (c zstdCodec) appendBlock(b []byte, h half, entries Range, content []byte) 
 	binary.LittleEndian.PutUint16(b[start:], uint16(entries.To-entries.From))
 	binary.LittleEndian.PutUint32(b[start+2:], uint32(len(b)-start-blockHead))
 	return binary.LittleEndian.AppendUint32(b, packChecksum(entries.From, h, b[start:])), nil
+}
+
+// errMiscompressed means that the compressor or the machine is faulty. The plain data must stay.
+var errMiscompressed = errors.New("the compressed form does not decode to the original, so the node keeps the original")
+
+// checkBlock decodes a new block as a reader would, and compares it with its content. All nodes run the same compressor
+// on the same entries, so its bug would spoil every copy, and each would have a valid checksum. buffer is as for content.
+func (c zstdCodec) checkBlock(buffer *[]byte, h half, entries Range, block, content []byte) error {
+	if decoded, ok := c.content(buffer, h, entries, entries, block); !ok || !bytes.Equal(decoded, content) {
+		return fmt.Errorf("%s from entry %d on: %w", packSuffixes[h], entries.From, errMiscompressed)
+	}
+	return nil
 }
 
 // nextFrame returns how many of the content's entries belong in its first frame, and their size.

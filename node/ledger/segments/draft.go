@@ -39,8 +39,8 @@ type Draft struct {
 // Hold makes Erase leave a range's envelopes for later, as a draft does, until release is called.
 func (f *Files) Hold(entries Range) (release func()) { return f.newDraft(entries).release }
 
-// Draft compresses a range, which must not cross a multiple of Length. Its errors leave later writes possible.
-// The caller must call Discard.
+// Draft compresses a range, which must not cross a multiple of Length. It decodes each block again, so the draft
+// may replace its source. Its errors leave later writes possible. The caller must call Discard.
 func (f *Files) Draft(entries Range, source Source) (*Draft, error) {
 	d := f.newDraft(entries)
 	if err := d.write(source); err != nil {
@@ -81,9 +81,12 @@ func (d *Draft) write(source Source) (err error) {
 		out[h] = vfs.NewSyncingFile(out[h], vfs.SyncingFileOptions{BytesPerSync: 1 << 20})
 	}
 	var tables [halves]table
-	var buf []byte
+	var buf, decoded []byte
 	emit := func(h half, entries Range, content []byte) (err error) {
 		if buf, err = f.codec.appendBlock(buf[:0], h, entries, content); err != nil {
+			return err
+		}
+		if err := f.codec.checkBlock(&decoded, h, entries, buf, content); err != nil {
 			return err
 		}
 		if !tables[h].Blocks.add(d.Range, uint64(entries.len()), uint64(len(buf))) {

@@ -13,7 +13,6 @@ import (
 	"sync"
 
 	"filippo.io/age"
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/internal/bucket"
@@ -165,7 +164,7 @@ func (s *Series) unpack(ctx context.Context, store bucket.Store, identities []ag
 	if len(s.Keys) > 0 && len(identities) == 0 {
 		return ErrKey
 	}
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(window))
+	decoder, err := newDecoder(nil)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"filippo.io/age"
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -167,33 +166,19 @@ func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src 
 	return nil
 }
 
-// window is the most memory that a part's compression needs.
-const window = 4 << 20
-
 // pack compresses and encrypts what write writes.
 func (k Keys) pack(w io.Writer, write func(io.Writer) error) error {
 	if len(k.recipients) == 0 {
-		return compress(w, write)
+		return compress(w, newEncoder, write)
 	}
 	encrypted, err := age.Encrypt(w, k.recipients...)
 	if err != nil {
 		return err
 	}
-	if err := compress(encrypted, write); err != nil {
+	if err := compress(encrypted, newEncoder, write); err != nil {
 		return err
 	}
 	return encrypted.Close()
-}
-
-func compress(w io.Writer, write func(io.Writer) error) error {
-	compressed, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window), zstd.WithLowerEncoderMem(true))
-	if err != nil {
-		return err
-	}
-	if err := write(compressed); err != nil {
-		return err
-	}
-	return compressed.Close()
 }
 
 // upload streams a part to the store, and sets its size and digest.
