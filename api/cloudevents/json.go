@@ -67,7 +67,12 @@ func (b *builder) decode(object []byte, workspace string) (chain.Event, *api.Err
 	}
 	*b = builder{seen: slices.Grow(b.seen[:0], 8)}
 	var data, base64Data json.RawMessage
+	count := 0
 	for quoted, raw := range members(object) {
+		count++
+		if count > maxMembers {
+			return chain.Event{}, errMembers()
+		}
 		var err *api.Error
 		switch name := memberName(quoted); {
 		case name == "data" && data == nil:

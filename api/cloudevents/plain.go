@@ -64,6 +64,13 @@ func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 
 const noKindHint = `add "kind" to the event, or use ` + "`exonode submit --kind`" + `; a CloudEvent also needs "specversion"`
 
+// maxMembers limits the members of an event, and of its extensions. The search for duplicates is only cheap for a few.
+const maxMembers = 256
+
+func errMembers() *api.Error {
+	return &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the event has more than %d members", maxMembers), Hint: `put the payload into "data"`}
+}
+
 // member is one member of a JSON object, with its value's own bytes.
 type member struct {
 	name  string
@@ -89,6 +96,9 @@ func objectMembers(text []byte) ([]member, error) {
 	out := make([]member, 0, 8)
 	err := s.Object(anyDepth, func(key []byte, _ bool) error {
 		name := jsonscan.Unescape(key)
+		if len(out) == maxMembers {
+			return errMembers()
+		}
 		if hasMember(out, name) {
 			return &api.Error{Code: api.BadField, Field: name, Message: fmt.Sprintf("duplicate member %q", name)}
 		}
@@ -336,6 +346,9 @@ func decodeMember(m member, into any, want string) error {
 // decodeCauses refuses a null among the sequences, which package json would turn into entry 0.
 func decodeCauses(m member) (causes []uint64, _ error) {
 	const want = "an array of sequences"
+	if bytes.Count(m.value, []byte(",")) >= maxMembers { // the node enforces the exact limit
+		return nil, badMember(m, fmt.Sprintf("more than %d causes", chain.MaxCauses))
+	}
 	var given []*uint64
 	if err := decodeMember(m, &given, want); err != nil {
 		return nil, err

@@ -66,12 +66,7 @@ type Item struct {
 // Records yields the records of a text, as events that begin as copies of base. in describes the input; the
 // mapping adds its own settings. An error ends the sequence.
 func (s *Source) Records(base chain.Event, text io.Reader, in csvjson.Split) iter.Seq2[*Item, error] {
-	if s.Mapping != nil {
-		in.Layout = s.Mapping.Layout()
-		if !in.Certain {
-			in.CheckHeader = s.checkHeader
-		}
-	}
+	in = s.withLayout(in)
 	return func(yield func(*Item, error) bool) {
 		for r, err := range csvjson.Records(text, in) {
 			it := &Item{Event: base, Record: r, subject: base.Subject, time: base.ClientTime}
@@ -86,6 +81,17 @@ func (s *Source) Records(base chain.Event, text io.Reader, in csvjson.Split) ite
 			}
 		}
 	}
+}
+
+// withLayout adds the mapping's settings to those of an input.
+func (s *Source) withLayout(in csvjson.Split) csvjson.Split {
+	if s.Mapping != nil {
+		in.Layout = s.Mapping.Layout()
+		if !in.Certain {
+			in.CheckHeader = s.checkHeader
+		}
+	}
+	return in
 }
 
 // read turns a record into its event.
@@ -110,8 +116,18 @@ func (s *Source) read(it *Item, format string) error {
 	if undecoded != nil {
 		return undecoded
 	}
+	if len(it.Text) > largestPayload && bytes.Count(it.Text, []byte(",")) > maxElements {
+		return &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the record has %d bytes, and more than %d elements", len(it.Text), maxElements)}
+	}
 	return s.mapRecord(it, format)
 }
+
+// A mapping takes hundreds of bytes for each member of an object that it reads. So it skips a record that has very many, if
+// no node could accept that as a payload anyway.
+const (
+	largestPayload = 4 << 20
+	maxElements    = 1 << 18
+)
 
 // mapRecord makes a valid record the payload of its event, and lets the mapping fill in the other fields.
 func (s *Source) mapRecord(it *Item, format string) error {
@@ -235,6 +251,7 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 		s.body = mapping.Digest(body)[:16] + "/"
 	}
 	var items []*Item
+	roomAtFirst := *room
 	number := s.Mapping.Numbering()
 	for it, err := range s.Records(base, bytes.NewReader(body), in) {
 		if err != nil { // only the beginning of a table has these
@@ -246,12 +263,17 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 			number(&it.Event)
 		}
 		items = append(items, it)
-		*room--
+		*room -= costOf(&it.Record)
 		if s.wrap != nil && len(items) > 1 {
 			*room -= len(it.Event.Payload) / wrapCost
 		}
 		if *room < 0 {
-			return nil, &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the request exceeds its limit at record %d", len(items)), Hint: "send smaller batches"}
+			return nil, errNoRoom(len(items))
+		}
+		if len(items) == manyRecords {
+			if err := s.checkRoom(body, in, roomAtFirst); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if items != nil {
@@ -267,6 +289,30 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 		}
 	}
 	return items, nil
+}
+
+// manyRecords is the number of records after which a delivery is counted before more of it is mapped. A record of two
+// bytes takes more than a kilobyte as an event.
+const manyRecords = 4096
+
+// checkRoom returns an error if a body's records need more than room. It keeps none of them.
+func (s *Source) checkRoom(body []byte, in csvjson.Split, room int) error {
+	records := 0
+	for r := range csvjson.Records(bytes.NewReader(body), s.withLayout(in)) {
+		records++
+		room -= costOf(&r)
+		if room < 0 {
+			return errNoRoom(records)
+		}
+	}
+	return nil
+}
+
+// costOf returns the number of records that one counts as. Each row of a table repeats the names of the columns.
+func costOf(r *csvjson.Record) int { return 1 + max(len(r.Text)-len(r.Raw), 0)/wrapCost }
+
+func errNoRoom(record int) *api.Error {
+	return &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the request exceeds its limit at record %d", record), Hint: "send smaller batches"}
 }
 
 // HashedID reports whether the ID of a hook's record has a hash: that of the record, or that of the whole body, which the
@@ -307,7 +353,7 @@ func (s *Source) formatOf(name string, body []byte) string {
 
 var opensObject = regexp.MustCompile(`^[\s\[]*\{\s*"`)
 
-// wrapCost is the size of a payload that counts as one more record, if a message is repeated for its records.
+// wrapCost is the size of a payload that counts as one more record, if a message or a header is repeated for its records.
 const wrapCost = 1 << 10
 
 // wholeBody returns the item for a body that can't be split.

@@ -227,6 +227,9 @@ var jqPath = strings.NewReplacer(`.["`, ".", `["`, ".", "[", ".", "]", "", `"`, 
 
 // at returns the JSON value at a path, or nil.
 func (r *record) at(path string) json.RawMessage {
+	if isArray(r.payload) {
+		return findBelow(r.payload, jqPath.Replace(path)[1:])
+	}
 	if r.top == nil {
 		r.top = members(r.payload)
 	}
@@ -243,12 +246,39 @@ func find(in map[string]json.RawMessage, path string) json.RawMessage {
 	}
 	for i, c := range path {
 		if inner, ok := in[path[:i]]; ok && c == '.' {
-			if v := find(members(inner), path[i+1:]); v != nil {
+			if v := findBelow(inner, path[i+1:]); v != nil {
 				return v
 			}
 		}
 	}
 	return nil
+}
+
+func isArray(text []byte) bool { return len(text) > 0 && text[0] == '[' }
+
+// findBelow is find for a JSON text. It walks through an array, whose elements would take a hundred times their size in
+// a map.
+func findBelow(text []byte, path string) json.RawMessage {
+	if !isArray(text) {
+		return find(members(text), path)
+	}
+	first, rest, deeper := strings.Cut(path, ".")
+	index, err := strconv.Atoi(first)
+	if err != nil || index < 0 || strconv.Itoa(index) != first {
+		return nil
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	_, _ = d.Token() // the opening bracket
+	var element json.RawMessage
+	for range index + 1 {
+		if !d.More() || d.Decode(&element) != nil {
+			return nil
+		}
+	}
+	if deeper {
+		return findBelow(element, rest)
+	}
+	return element
 }
 
 // members returns the members of an object, or the elements of an array by their indexes.

@@ -42,7 +42,11 @@ func (s *service) postLogs(w http.ResponseWriter, r *http.Request) error {
 }
 
 // logsShape leaves room for values that nest about 30 deep: each level takes four in JSON.
-var logsShape = shape{list: otlp.MaxBatch, depth: 128, elements: 32 * otlp.MaxBatch}
+var logsShape = shape{
+	list: otlp.MaxBatch, depth: 128, elements: 32 * otlp.MaxBatch,
+	// An element of these becomes a record, at least if it can't be decoded.
+	joint: []string{"resource_logs", "scope_logs", "log_records", "resourceLogs", "scopeLogs", "logRecords"},
+}
 
 // decodeLogs counts the elements of a request, and then decodes it.
 func decodeLogs(contentType string, body []byte, req *otlp.Request) (err error) {
@@ -50,7 +54,7 @@ func decodeLogs(contentType string, body []byte, req *otlp.Request) (err error) 
 		body = bytes.TrimPrefix(body, byteOrderMark)
 		err = logsShape.countJSON(body)
 	} else {
-		err = logsShape.countFields(body, req.ProtoReflect().Descriptor(), new(int))
+		err = logsShape.countFields(body, req.ProtoReflect().Descriptor(), 0, new(counts))
 	}
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"log/slog"
 	"net/http"
 	"time"
@@ -35,9 +34,6 @@ func errNoMaintenance() error {
 	return &api.Error{Code: api.Unimplemented, Message: "this server is not a node"}
 }
 
-// maxMaintenance is the maximum size of a maintenance request, in bytes.
-const maxMaintenance = 4 << 10
-
 // maintain is withJSON for the routes of Maintenance.
 func maintain[Q any](s *service, do func(context.Context, Maintenance, Q) (any, error)) webRoute {
 	if s.cfg.Maintenance == nil {
@@ -50,7 +46,7 @@ func maintain[Q any](s *service, do func(context.Context, Maintenance, Q) (any, 
 func withJSON[Q any](s *service, do func(context.Context, Q) (any, error)) webRoute {
 	return asJSON(func(r *http.Request) (any, error) {
 		var request *Q
-		d := json.NewDecoder(io.LimitReader(r.Body, maxMaintenance))
+		d := json.NewDecoder(r.Body)
 		d.DisallowUnknownFields()
 		if err := d.Decode(&request); err != nil {
 			return nil, &api.Error{Code: api.BadField, Message: "invalid request: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}

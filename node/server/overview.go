@@ -2,7 +2,6 @@ package server
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"time"
 
@@ -19,11 +18,8 @@ import (
 	"github.com/exonode/exonode/node/server/internal/unguarded"
 )
 
-// These limit the answers that POST /v1/health evaluates. The work grows with the cube of the number of nodes.
-const (
-	maxHealthBody  = 1 << 20
-	maxHealthNodes = 100
-)
+// maxHealthNodes limits the answers that POST /v1/health evaluates. The work grows with the cube of the number of nodes.
+const maxHealthNodes = 100
 
 // healthReport is the response of /v1/health.
 type healthReport struct {
@@ -57,7 +53,7 @@ func postHealth(r *http.Request) (any, error) {
 		return &api.Error{Code: api.BadField, Message: "invalid request: " + why, Hint: "send an array of objects with a node's address and status (its response to Status)"}
 	}
 	var given []nodeAnswer
-	if err := json.NewDecoder(io.LimitReader(r.Body, maxHealthBody)).Decode(&given); err != nil {
+	if err := json.NewDecoder(r.Body).Decode(&given); err != nil {
 		return nil, invalid(api.Blank(err.Error()))
 	}
 	if given == nil {

@@ -74,17 +74,17 @@ func (s *Server) routes() http.Handler {
 	}
 	slices.Sort(names)
 	reflector := grpcreflect.NewStaticReflector(slices.Compact(names)...)
-	private.Handle(grpcreflect.NewHandlerV1(reflector))
-	private.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
+	private.Handle(grpcreflect.NewHandlerV1(reflector, smallMessages(received)))
+	private.Handle(grpcreflect.NewHandlerV1Alpha(reflector, smallMessages(received)))
 	for pattern, route := range rpc.webRoutes() {
-		private.Handle(pattern, s.metrics.route(pattern, tracedRoute(s.cfg.Tracer, pattern, rpc.plain(route))))
+		private.Handle(pattern, s.metrics.route(pattern, tracedRoute(s.cfg.Tracer, pattern, rpc.plain(rpc.withBodyRule(pattern, route)))))
 	}
 
 	public := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle("/", s.metrics.route("/", rpc.plain(noRoute(public, private))))
 
 	probes := &healthChecker{node: s.cfg.Node, rehearsal: s.cfg.Rehearsal}
-	public.Handle(grpchealth.NewHandler(probes))
+	public.Handle(grpchealth.NewHandler(probes, smallMessages(received)))
 	public.Handle("GET /metrics", rpc.metricsHandler())
 	public.Handle("GET /livez", s.livez())
 	public.Handle("GET /readyz", probes.readyz())

@@ -25,6 +25,9 @@ const contentTypeField = "content-type"
 
 // body reads a request's body, decompressed. The limit applies to the decompressed bytes.
 func (s *service) body(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	if checked, ok := r.Body.(checkedBody); ok {
+		return checked.text, nil
+	}
 	return s.bodyUpTo(w, r, s.cfg.MaxRequest)
 }
 

@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/chain/tlogwitness"
 )
 
 // postAddCheckpoint answers POST /witness/add-checkpoint (c2sp.org/tlog-witness).
@@ -12,9 +11,6 @@ func (s *service) postAddCheckpoint(w http.ResponseWriter, r *http.Request) erro
 	body, err := s.body(w, r)
 	if err != nil {
 		return err
-	}
-	if len(body) > tlogwitness.MaxSize {
-		return &api.Error{Code: api.TooLarge, Message: "the add-checkpoint request is too large"}
 	}
 	answer, ok := s.node.AddCheckpoint(body)
 	if !ok {

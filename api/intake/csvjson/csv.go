@@ -1,6 +1,7 @@
 package csvjson
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/csv"
 	"encoding/json"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 )
 
@@ -127,6 +129,9 @@ func likeliestSeparator(row string) (separator byte, found []string) {
 	most := 0
 	separator = ','
 	for _, comma := range []byte(separators) {
+		if most > 0 && strings.IndexByte(row, comma) < 0 {
+			continue // one field can't win
+		}
 		names, err := fields([]byte(row), comma, row)
 		score := len(names)
 		nonBlank := slices.DeleteFunc(slices.Clone(names), func(s string) bool { return strings.TrimSpace(s) == "" })
@@ -181,7 +186,14 @@ func (r *rows) setHeader(text string) error {
 
 // fields splits a row. If the header has spaces after its separators, those of the row aren't data either.
 func fields(row []byte, comma byte, header string) ([]string, error) {
-	r := csv.NewReader(bytes.NewReader(row))
+	if len(row) >= maxColumns && countSeparators(row, comma) >= maxColumns {
+		return nil, fmt.Errorf("the row has more than %d values", maxColumns)
+	}
+	buffered := rowReaders.Get().(*bufio.Reader)
+	defer rowReaders.Put(buffered)
+	buffered.Reset(bytes.NewReader(row))
+	defer buffered.Reset(nil)
+	r := csv.NewReader(buffered)
 	r.Comma = rune(comma)
 	r.TrimLeadingSpace = comma != '\t' && strings.Contains(header, string(r.Comma)+" ")
 	values, err := r.Read()
@@ -189,6 +201,25 @@ func fields(row []byte, comma byte, header string) ([]string, error) {
 		return strings.Split(string(row), "\t"), nil // databases don't quote between tabs
 	}
 	return values, err
+}
+
+// rowReaders has buffers for package csv, which would allocate 4 KiB for each row.
+var rowReaders = sync.Pool{New: func() any { return bufio.NewReader(nil) }}
+
+// maxColumns is what spreadsheets allow. A value takes hundreds of bytes to split off, even if it is empty.
+const maxColumns = 16384
+
+// countSeparators counts those outside quotes.
+func countSeparators(row []byte, comma byte) (n int) {
+	quoted := false
+	for _, c := range row {
+		if c == '"' {
+			quoted = !quoted
+		} else if c == comma && !quoted {
+			n++
+		}
+	}
+	return n
 }
 
 // Row converts one row of comma-separated values to a JSON object, or returns nil.

@@ -36,18 +36,32 @@ func Parse(text []byte) (*yaml.Node, error) {
 	}
 	switch err := d.Decode(new(yaml.Node)); {
 	case errors.Is(err, io.EOF):
-		return doc.Content[0], checkNegations(doc.Content[0], strings.Split(string(text), "\n"))
+		return doc.Content[0], checkNegations(doc.Content[0], linesOf(text))
 	case err != nil:
 		return nil, Explain(err, text)
 	}
 	return nil, ErrMore
 }
 
+// linesOf returns the lines that have an exclamation mark, by their numbers. A long line may have many values, so each is
+// converted only once.
+func linesOf(text []byte) map[int][]rune {
+	lines := make(map[int][]rune)
+	number := 0
+	for line := range strings.SplitSeq(string(text), "\n") {
+		number++
+		if strings.Contains(line, "!") {
+			lines[number] = []rune(strings.TrimPrefix(line, "\ufeff"))
+		}
+	}
+	return lines
+}
+
 // checkNegations returns an error if an unquoted value starts with "! ". YAML takes that for an
 // empty tag and drops it, which would invert a condition.
-func checkNegations(n *yaml.Node, lines []string) error {
-	if n.Kind == yaml.ScalarNode && n.Line <= len(lines) {
-		line := []rune(strings.TrimPrefix(lines[n.Line-1], "\ufeff"))
+func checkNegations(n *yaml.Node, lines map[int][]rune) error {
+	if n.Kind == yaml.ScalarNode {
+		line := lines[n.Line]
 		if at := n.Column - 1; at+1 < len(line) && line[at] == '!' && unicode.IsSpace(line[at+1]) {
 			return fmt.Errorf("line %d has a value that starts with !, so it needs quotes", n.Line)
 		}

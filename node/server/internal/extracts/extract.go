@@ -26,8 +26,6 @@ import (
 )
 
 const (
-	// maxExtractBody is enough for about two million sequences.
-	maxExtractBody = 16 << 20
 	// extractTick is the time between checks of the caller's rights, and the longest that a response stays silent.
 	extractTick = 5 * time.Second
 )
@@ -181,13 +179,13 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 // readKeep reads the body of a POST request, for extraction.keep.
 func readKeep(in io.Reader) ([]uint64, error) {
 	var body struct{ Keep []uint64 }
-	d := json.NewDecoder(io.LimitReader(in, maxExtractBody))
+	d := json.NewDecoder(in)
 	d.DisallowUnknownFields()
 	if err := d.Decode(&body); err != nil || !slices.IsSorted(body.Keep) {
 		return nil, &api.Error{
 			Code:    api.BadField,
 			Field:   "keep",
-			Message: `the body is not {"keep":[…]} with ascending sequences, in at most 16 MiB`,
+			Message: `the body is not {"keep":[…]} with ascending sequences`,
 		}
 	}
 	return body.Keep, nil

@@ -37,12 +37,12 @@ func (s *Service) readCandidate(r *http.Request, q *query.Params) (c candidate, 
 	if err := q.Done(); err != nil {
 		return c, err
 	}
-	text, err := io.ReadAll(io.LimitReader(r.Body, policyfile.MaxSize+1))
+	text, err := io.ReadAll(r.Body) // the server has limited its size
 	if err != nil {
 		return c, &api.Error{Code: api.Malformed, Message: "read the policy: " + err.Error()}
 	}
-	if len(text) > policyfile.MaxSize {
-		return c, &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
+	if err := checkPolicySize(text); err != nil {
+		return c, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.Timeout)
 	defer cancel()
@@ -188,10 +188,25 @@ func staffingDoubts(state gates.State, p *gates.Policy) (doubts []policyfile.Pro
 	return doubts
 }
 
+// maxPolicyElements is as many as fit into the canonical form of the largest policy, in which each takes four bytes or more.
+const maxPolicyElements = policyfile.MaxSize / 4
+
+// checkPolicySize limits a policy's text before it is parsed. The parser of YAML takes hundreds of bytes per element, which
+// is also why a node parses one policy at a time.
+func checkPolicySize(text []byte) error {
+	if len(text) > policyfile.MaxSize {
+		return &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
+	}
+	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("\n")) > maxPolicyElements {
+		return &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy has more than %d lines and commas", maxPolicyElements)}
+	}
+	return nil
+}
+
 // ParsePolicy reads a policy in either form. document is text if that is a policy file.
 func (s *Service) ParsePolicy(ctx context.Context, text []byte) (p gates.Policy, document []byte, err error) {
-	if len(text) > policyfile.MaxSize {
-		return p, nil, &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
+	if err := checkPolicySize(text); err != nil {
+		return p, nil, err
 	}
 	end, err := s.Checking.Take(ctx)
 	if err != nil {
