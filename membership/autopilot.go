@@ -49,7 +49,7 @@ func (a *Autopilot) Run(ctx context.Context) {
 	raftLog := logging.NewRaftLogger(a.Log, "autopilot: ", logging.RaftLevels{hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelWarn})
 	run := &autopilotRun{Autopilot: a, raft: a.Changer.raft, dead: make(chan raft.ServerID, 16)}
 	pilot := autopilot.New(
-		recordingRaft{Raft: run.raft, ctx: ctx, changer: a.Changer}, run,
+		recordingRaft{Raft: run.raft, ctx: ctx, changer: a.Changer, input: a.Input}, run,
 		autopilot.WithLogger(raftLog),
 		autopilot.WithPromoter(promoter{new(autopilot.StablePromoter), a.Input}),
 		autopilot.WithReconcileInterval(a.Reconcile),

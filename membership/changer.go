@@ -38,7 +38,7 @@ func NewChanger(r autopilot.Raft, record Recorder, log *slog.Logger) *Changer {
 // changes and for the entry. Once raft has accepted the change, Apply waits until raft
 // decides it, at the latest when this node loses leadership.
 func (c *Changer) Apply(ctx context.Context, a Action) error {
-	if a.Do == DoHold || a.Do == DoRefuse {
+	if a.Do == DoWait || a.Do == DoHold || a.Do == DoRefuse {
 		return nil
 	}
 	select {
@@ -112,12 +112,18 @@ type recordingRaft struct {
 	autopilot.Raft
 	ctx     context.Context // of the run, since autopilot's calls have none
 	changer *Changer
+	input   func() PlanInput
 }
 
 func (w recordingRaft) apply(do Do, record string, id raft.ServerID, addr raft.ServerAddress) raft.IndexFuture {
 	if addr == "" {
 		s, _, _ := configured(w, id) // Apply reports an unreadable configuration
 		addr = s.Address
+	}
+	if do == DoDemote || do == DoRemove {
+		if err := MayRemove(w.input(), string(addr)); err != nil {
+			return decided{err: err}
+		}
 	}
 	return decided{err: w.changer.Apply(w.ctx, Action{
 		Do: do, NodeID: string(addr), ServerID: string(id), Record: record, Reason: "autopilot",

@@ -41,6 +41,9 @@ type PlanInput struct {
 	Keyed []string `json:"keyed,omitempty"`
 	// Stuck is set if a problem keeps the next checkpoint from becoming final.
 	Stuck bool `json:"stuck,omitempty"`
+	// Goal is the number of entries that a voter needs to count as caught up: the chain's size when the removal in
+	// question was requested or recorded.
+	Goal uint64 `json:"goal,omitempty"`
 	// Noted is the newest cluster.peer.state of each node in the chain. Nodes
 	// without one are alive.
 	Noted map[string]PeerState `json:"noted"`
@@ -70,6 +73,8 @@ type Server struct {
 	// Contact is how long ago raft heard from the server. It is negative if raft hasn't heard
 	// from it since this node became leader.
 	Contact time.Duration `json:"contact"`
+	// Entries is the size of the server's chain, or 0 if it didn't answer when it was last asked.
+	Entries uint64 `json:"entries,omitempty"`
 	// Name is the name that the node gave itself, and PeerAddr its last known
 	// address; "" if unknown.
 	Name     string `json:"name,omitempty"`
@@ -107,6 +112,7 @@ const (
 	DoRemove   Do = "remove"
 	DoTransfer Do = "transfer" // leadership, to this server
 	DoNote     Do = "note"     // only record it in the chain
+	DoWait     Do = "wait"     // not yet, but probably soon: callers keep waiting
 	DoHold     Do = "hold"     // not yet: the reason may go away
 	DoRefuse   Do = "refuse"   // never: reject the request
 )
@@ -201,8 +207,8 @@ func (p *planner) lockedOut() {
 	}
 }
 
-// remove plans a removal if the remaining voters keep a quorum. If the server is the leader, it
-// transfers leadership first.
+// remove plans a removal if mayRemove allows it. If the server is the leader, it transfers
+// leadership first.
 func (p *planner) remove(s Server, a Action) {
 	if do, why := mayRemove(p.in, s); do != DoRemove {
 		p.say(Action{Do: do, NodeID: s.NodeID, ServerID: s.ServerID, Reason: why})
@@ -212,26 +218,20 @@ func (p *planner) remove(s Server, a Action) {
 		p.change(a)
 		return
 	}
-	to := p.successor()
+	to := p.successor(s)
 	p.change(Action{
 		Do: DoTransfer, NodeID: to.NodeID, ServerID: to.ServerID, Record: KindTransfer,
 		Reason: "the leader is being removed",
 	})
 }
 
-// successor returns the other voter that raft heard from last. There is one, since
-// mayRemove has checked.
-func (p *planner) successor() Server {
-	var best Server
-	for _, s := range p.in.Servers {
-		if !s.Voter || s.ServerID == p.in.Self {
-			continue
-		}
-		if best.ServerID == "" || silence(p.in, s) < silence(p.in, best) {
-			best = s
-		}
-	}
-	return best
+// successor returns the voter to which a leader hands over: of those that raft is in contact with, the one with the
+// most entries. There is one, since mayRemove has checked.
+func (p *planner) successor(leader Server) Server {
+	_, heard := otherVoters(p.in, leader, nil)
+	return slices.MinFunc(heard, func(a, b Server) int {
+		return cmp.Or(cmp.Compare(b.Entries, a.Entries), cmp.Compare(silence(p.in, a), silence(p.in, b)))
+	})
 }
 
 func (p *planner) joins() {
@@ -261,8 +261,7 @@ func (p *planner) joins() {
 func (p *planner) promotions() {
 	for _, s := range p.in.Servers {
 		wanted := slices.Contains(p.in.Promotions, s.NodeID) && !slices.Contains(p.in.Removed, s.NodeID)
-		inContact := silence(p.in, s) <= p.in.Policy.LastContact
-		if wanted && s.standby() && inContact && MayPromote(p.in, s.ServerID) {
+		if wanted && s.standby() && inContact(p.in, s) && MayPromote(p.in, s.ServerID) {
 			p.change(Action{Do: DoPromote, NodeID: s.NodeID, ServerID: s.ServerID, Record: KindPromote, Reason: "an operator asked for it"})
 		}
 	}
@@ -345,61 +344,6 @@ func successor(in PlanInput, s Server, votes bool) (next Server, ok bool) {
 	return next, ok && next.Joined > s.Joined && hasRole
 }
 
-// MayRemove returns nil if a node can be removed on request: the remaining voters keep a
-// quorum. Otherwise the error wraps ErrRefused.
-func MayRemove(in PlanInput, nodeID string) error {
-	s, ok := in.find(func(s Server) bool { return s.NodeID == nodeID })
-	if !ok {
-		return fmt.Errorf("%w: node %s is not a member", ErrRefused, nodeID)
-	}
-	if do, why := mayRemove(in, s); do != DoRemove {
-		return fmt.Errorf("%w: %s", ErrRefused, why)
-	}
-	return nil
-}
-
-// mayRemove returns DoRemove if the remaining voters keep a quorum that raft is in contact
-// with. Otherwise it returns what to answer. Voters whose removal is already committed must not
-// be needed for this quorum: once they are gone, the others alone must make checkpoints final.
-func mayRemove(in PlanInput, s Server) (Do, string) {
-	do, why := mayLose(in, s, nil)
-	if do == DoRemove && !slices.Contains(in.Removed, s.NodeID) {
-		return mayLose(in, s, in.Removed)
-	}
-	return do, why
-}
-
-// mayLose is mayRemove for the voters that aren't in without.
-func mayLose(in PlanInput, s Server, without []string) (Do, string) {
-	if !s.Voter {
-		return DoRemove, ""
-	}
-	rest, heard := otherVoters(in, s, without)
-	switch {
-	case rest == 0:
-		return DoRefuse, "the node is the last voter"
-	case heard < rest/2+1:
-		return DoHold, fmt.Sprintf("the remaining voters would have no quorum: of %d, %d are in contact", rest, heard)
-	default:
-		return DoRemove, ""
-	}
-}
-
-// otherVoters counts the voters other than s and those in without, and how many of them raft is in
-// contact with.
-func otherVoters(in PlanInput, s Server, without []string) (all, heard int) {
-	for _, o := range in.Servers {
-		if !o.Voter || o.ServerID == s.ServerID || slices.Contains(without, o.NodeID) {
-			continue
-		}
-		all++
-		if silence(in, o) <= in.Policy.LastContact {
-			heard++
-		}
-	}
-	return all, heard
-}
-
 // confirmable reports whether a change of the voters would be confirmed at once: checkpoints become
 // final, and no earlier change is still unconfirmed. If changes piled up, raft could have a
 // quorum without the voters that must confirm them. If these were then lost, no checkpoint
@@ -463,5 +407,5 @@ func replaced(in PlanInput, s Server) bool {
 	}
 	full, noted := in.Full[s.NodeID]
 	_, healthy := otherVoters(in, s, in.Removed)
-	return noted && healthy >= max(full, in.Policy.MinVoters)
+	return noted && len(healthy) >= max(full, in.Policy.MinVoters)
 }

@@ -191,6 +191,7 @@ func openClusterParts(p eventParts) (clusterParts, error) {
 	}
 	planner.checkpoints = notary.checkpoints
 	p.net.planner = planner
+	p.acts.CheckRemoval = planner.checkApprovedRemoval
 	serveReplacements(planner)
 	if err := p.net.openMembership(); err != nil {
 		return clusterParts{}, err

@@ -66,6 +66,11 @@ type planner struct {
 	// a node was noted as failed. Both are by node ID.
 	noted map[string]membership.PeerState
 	full  map[string]int
+	// entries has the chain's size of each server that answered when all were last asked.
+	entries map[raft.ServerID]uint64
+	// goal is the chain's size when this leader first saw the newest removal, and removals the number of those.
+	goal     uint64
+	removals int
 }
 
 func (p *planner) init() *planner {
@@ -86,6 +91,8 @@ func (p *planner) begin() {
 	p.noted = make(map[string]membership.PeerState)
 	p.full = make(map[string]int)
 	clear(p.silent)
+	p.entries = nil
+	p.removals = -1
 }
 
 // recall reads at most recallStates entries, for at most recallFor.
@@ -240,6 +247,9 @@ func (p *planner) runPlans(ctx context.Context, r *rafthost.Instance) {
 }
 
 func (p *planner) carryOut(ctx context.Context, changer *membership.Changer, a membership.Action) {
+	if a.Do == membership.DoWait {
+		return
+	}
 	if a.Do == membership.DoRefuse || a.Do == membership.DoHold {
 		p.refuse(a.NodeID, fmt.Errorf("%w: %s", membership.ErrRefused, a.Reason))
 		return
@@ -345,6 +355,11 @@ func (p *planner) planInput() membership.PlanInput {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	in.LeaderSince = p.since
+	if len(in.Removed) > p.removals {
+		p.removals = len(in.Removed)
+		p.goal = view.Head().Size
+	}
+	in.Goal = p.goal
 	in.Noted = maps.Clone(p.noted)
 	in.Full = maps.Clone(p.full)
 	for _, s := range p.members.Configuration().Servers {
@@ -355,7 +370,7 @@ func (p *planner) planInput() membership.PlanInput {
 		meta := p.net.listing(id).gossip.Meta
 		server := membership.Server{
 			ServerID: string(s.ID), NodeID: id, Voter: s.Suffrage == raft.Voter, Joined: known.Sequence,
-			Name: cmp.Or(meta.Name, known.Name), PeerAddr: cmp.Or(meta.PeerAddr, known.PeerAddr),
+			Name: cmp.Or(meta.Name, known.Name), PeerAddr: cmp.Or(meta.PeerAddr, known.PeerAddr), Entries: p.entries[s.ID],
 		}
 		if known.CosignKey != "" {
 			in.Keyed = append(in.Keyed, server.NodeID)
@@ -424,13 +439,14 @@ func (p *planner) until(ctx context.Context, nodeID string, done func() bool) er
 	return nil
 }
 
-// serverStats asks the other servers for their replication progress, for autopilot. It also updates largeCommands.
-// Every member holds the leader's commands in memory, and one that doesn't answer may return with a lower limit.
-// For a standby, its last answer counts, so that its absence doesn't slow writes.
+// serverStats asks the other servers for their replication progress, for autopilot. It also updates entries and
+// largeCommands. Every member holds the leader's commands in memory, and one that doesn't answer may return with a
+// lower limit. For a standby, its last answer counts, so that its absence doesn't slow writes.
 func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]autopilot.ServerStats {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	var mu sync.Mutex // guards out and large
+	var mu sync.Mutex // guards out, entries and large
+	entries := make(map[raft.ServerID]uint64, len(ids))
 	large := map[raft.ServerID]bool{p.host.ID: p.store.takesLargeCommands()}
 	out := make(map[raft.ServerID]autopilot.ServerStats, len(ids))
 	var wg sync.WaitGroup
@@ -451,6 +467,7 @@ func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft
 			p.clocks.Heard(nodeID, time.Unix(0, s.Clock), asked)
 			mu.Lock()
 			out[id] = autopilot.ServerStats{LastContact: s.Contact, LastTerm: s.Term, LastIndex: s.Index}
+			entries[id] = s.Entries
 			large[id] = s.LargeCommands
 			mu.Unlock()
 		})
@@ -458,5 +475,8 @@ func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft
 	wg.Wait()
 	anyLimited := slices.ContainsFunc(p.members.Configuration().Servers, func(s raft.Server) bool { return !large[s.ID] })
 	p.largeCommands.Store(!anyLimited)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.entries = entries
 	return out
 }

@@ -115,13 +115,20 @@ func (p *planner) remove(ctx context.Context, caller nodeapi.Caller, nodeID stri
 		_, member := p.members.Server(nodeID)
 		return !member
 	})
-	switch {
+	in := p.planInput()
+	timedOut := errors.Is(err, context.DeadlineExceeded)
+	switch obstacle := membership.MayRemove(in, nodeID); {
 	case errors.Is(err, membership.ErrRefused):
 		err = fmt.Errorf("the removal is recorded, and takes effect once it is safe: %w", err)
-	case errors.Is(err, context.DeadlineExceeded) && slices.Contains(p.planInput().Confirming, nodeID):
+	case timedOut && slices.Contains(in.Confirming, nodeID):
 		return none, &api.Error{
 			Code: api.Precondition, Message: "the removal is recorded, but the node keeps voting until a final checkpoint confirms the remaining voters; that checkpoint may need its signature",
-			Hint: "run `exonode status` to see why checkpoints have stalled; if a clock was ahead, wait until the other clocks have caught up; if too few of the confirming voters are left, use `exonode cluster recover`",
+			Hint: "keep the node running, and run `exonode status` to see why checkpoints have stalled, and what to do",
+		}
+	case timedOut && errors.Is(obstacle, membership.ErrLagging):
+		return none, &api.Error{
+			Code: api.Precondition, Message: "the removal is recorded, and takes effect once it is safe: " + obstacle.Error(),
+			Hint: "keep the node running until it has left `exonode cluster members`",
 		}
 	}
 	return none, apiError(err)
@@ -130,8 +137,8 @@ func (p *planner) remove(ctx context.Context, caller nodeapi.Caller, nodeID stri
 // sealRemoval records the removal of a node. If the removal requires approval, the error names
 // the request. Further callers get the same request.
 func (p *planner) sealRemoval(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
-	if err := membership.MayRemove(p.planInput(), nodeID); err != nil {
-		return apiError(err)
+	if err := p.awaitSafeRemoval(ctx, nodeID); err != nil {
+		return err
 	}
 	// A node that is dead or cut off can always be removed.
 	if atRisk, answers := p.net.mayHaveLastCopy(ctx, nodeID); atRisk && answers {

@@ -117,6 +117,8 @@ func missing(c *cluster) (out []Problem) {
 			p.Code = CodeQuorumLost
 			p.Severity = Failure
 			p.Remedy += c.lostQuorumRemedy()
+		case slices.Contains(c.blockingVoters(), n):
+			p.Remedy = c.blockingVotersRemedy()
 		case next == nil && c.blockingLoss() != nil:
 			p.Remedy += "Keep its data directory, since no new node can replace it."
 		case next == nil && c.joinObstacle() != "":
@@ -197,7 +199,11 @@ func warnings(c *cluster) (out []Problem) {
 		if text := a.Status.GetOtherWarning(); text != "" && !seen[text] {
 			seen[text] = true
 			code := cmp.Or(Code(a.Status.GetOtherWarningCode()), CodeNodeWarning)
-			out = append(out, Problem{code, Warning, c.find(a.Status.GetNodeId()).title(), text, warningRemedies[code]})
+			remedy := warningRemedies[code]
+			if code == CodeFinalityStalled && c.blockingVoters() != nil {
+				remedy = c.blockingVotersRemedy()
+			}
+			out = append(out, Problem{code, Warning, c.find(a.Status.GetNodeId()).title(), text, remedy})
 		}
 	}
 	return out

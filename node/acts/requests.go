@@ -71,6 +71,23 @@ func (a *Acts) Decide(ctx context.Context, caller nodeapi.Caller, d nodeapi.Deci
 	return ack.Sequence, !waits, nil
 }
 
+// checkApproval returns an error if an act approves the removal of a node that the cluster can't spare now. It runs on
+// the leader. The last approval records the removal, so no later check could stop it.
+func (a *Acts) checkApproval(ctx context.Context, act encoded) error {
+	if act.Kind != catalog.KindGovernanceApprove {
+		return nil
+	}
+	var approval catalog.GovernanceApprove
+	if err := json.Unmarshal(act.Payload, &approval); err != nil {
+		return err
+	}
+	r, pending := a.chain.View().Gates().Request(uint64(approval.RequestSeq))
+	if !pending || r.Workspace != catalog.SystemWorkspace || r.Kind != catalog.KindClusterPeerRemove {
+		return nil
+	}
+	return a.CheckRemoval(ctx, r.Subject)
+}
+
 // Withdraw implements nodeapi.Acts.
 func (a *Acts) Withdraw(ctx context.Context, caller nodeapi.Caller, seq uint64, reason string) (uint64, error) {
 	if _, err := a.current(ctx); err != nil {

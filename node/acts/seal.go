@@ -76,6 +76,10 @@ type Config struct {
 
 // Acts implements nodeapi.Acts. It is safe for concurrent use.
 type Acts struct {
+	// CheckRemoval returns nil once the leader may record a node's removal. It may wait for some seconds. Set it
+	// before the node serves.
+	CheckRemoval func(ctx context.Context, nodeID string) error
+
 	cfg     Config
 	chain   Chain
 	forward Operation[batch, nodeapi.Ack]
@@ -220,6 +224,10 @@ func (a *Acts) commit(ctx context.Context, caller nodeapi.Caller, b batch) (ack 
 	}
 	proposals := make([]fsm.Proposal, len(b.Acts))
 	for i, act := range b.Acts {
+		if err := a.checkApproval(ctx, act); err != nil {
+			a.cfg.Refused(caller, act.Kind, act.Subject, err)
+			return ack, err
+		}
 		proposals[i] = pipeline.Proposed(caller, &chain.Event{
 			Workspace: catalog.SystemWorkspace, Source: b.Source, ID: act.ID, Kind: act.Kind, Subject: act.Subject,
 			Payload: act.Payload, ContentType: "application/json", DeclaredEffect: act.Effect, Causes: act.Causes,

@@ -21,6 +21,7 @@ var failureTests = map[string]struct{ file, name string }{
 	"fork":               {"test/e2e/equivocate_test.go", "TestEquivocation"},
 	"too few voters":     {"node/checkpoints/service_test.go", "TestOldKeysFirst"},
 
+	"Receipts have stopped":                 {"test/sim/removal_test.go", "TestVoterDiesDuringRemoval"},
 	"signing history is missing or stale":   {"test/e2e/failures_test.go", "TestDamagedHistory"},
 	"could not be written and is unchanged": {"node/checkpoints/service_test.go", "TestFullDisk"},
 	"contradicts a final checkpoint":        {"test/stories/forks_test.go", "TestForkedWhileAway"},

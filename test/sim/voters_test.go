@@ -106,9 +106,14 @@ func TestRemovalNeedsApproval(t *testing.T) {
 
 		request = c.asksToRemove(at, id)
 		leader.change(func(p *faults.Plan) { p.Crash = faults.Crash{Point: faults.AfterAppend} })
+		restarted := make(chan struct{})
+		go func() { // the next leader accepts the approval only once the remaining voters have a quorum
+			defer close(restarted)
+			<-leader.over
+			leader.m.start()
+		}()
 		c.approve(at, "abel", request)
-		<-leader.over
-		leader.m.start()
+		<-restarted
 		c.leaves(gone)
 		if got := c.witnesses(at, catalog.KindClusterPeerRemove); !cmp.Equal(got, []string{"olga: permit"}) {
 			t.Errorf("removed by %q", got)

@@ -231,6 +231,9 @@ The disk of a removed voter still contains the log's signing key. Destroy the di
 While the archive disagrees with the chain, a node may have the last copy of some entries.
 The command then refuses a node that answers. If you remove one that doesn't, keep its disk.
 
+A running voter is removed only if a quorum of the remaining voters has caught up. The
+command waits up to 15 seconds for that.
+
 A running voter keeps voting until a final checkpoint confirms the remaining voters. That
 usually takes seconds, during which "exonode status" shows the node as "removing". If
 checkpoints have stalled, the cluster removes a dead voter without this wait. So don't
