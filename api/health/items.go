@@ -133,9 +133,12 @@ func (c *cluster) absenceItem(absent []Problem) Item {
 	if slices.ContainsFunc(absent, func(p Problem) bool { return p.Code == CodeStandbyBehind }) && c.leader != nil {
 		item.Text += "; while a standby is away, erasures stay pending"
 	}
-	if c.leader == nil {
+	switch {
+	case c.leader == nil:
 		item.Remedy = "Start them, or restore their connection. " + c.lostQuorumRemedy()
-	} else {
+	case c.blockingVoters() != nil:
+		item.Remedy = c.blockingVotersRemedy()
+	default:
 		item.Remedy = "Start them, or restore their connection. If one is lost for good, `exonode status --details` says how to replace it."
 	}
 	return item
