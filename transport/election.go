@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // Election is the part of a session with which a follower replaces a lost leader before raft's timer fires
@@ -16,8 +18,8 @@ import (
 type Election struct {
 	r       *RaftTransport
 	elector atomic.Pointer[Elector]
-	// stood is the term for which Stand has last started an election.
-	stood atomic.Uint64
+	// stood is the last election that Stand has started, or nil.
+	stood atomic.Pointer[candidacy]
 
 	mu sync.Mutex // guards the fields below
 	// term is the highest one in which a leader has sent something, and last is when that leader's last request arrived.
@@ -25,6 +27,13 @@ type Election struct {
 	last time.Time
 	// conns has the open connections whose last request was from that leader.
 	conns map[*conn]struct{}
+}
+
+// candidacy is an election that this node has started.
+type candidacy struct {
+	term uint64
+	// until is when this node stops refusing rivals.
+	until time.Time
 }
 
 // Elector notices a lost leader earlier than raft does. It must be safe for concurrent use.
@@ -48,9 +57,18 @@ func (e *Election) lost() bool {
 	return elector != nil && (*elector).Lost()
 }
 
-func (e *Election) backs(req *raft.RequestPreVoteRequest) bool {
-	elector := e.elector.Load()
-	return elector != nil && (*elector).Backs(req)
+// answerPreVote returns the answer to a request, or nil if raft must give that.
+func (e *Election) answerPreVote(req *raft.RequestPreVoteRequest) *raft.RequestPreVoteResponse {
+	resp := &raft.RequestPreVoteResponse{RPCHeader: e.r.header(), Term: req.Term}
+	// Raft would back a rival for the term in which it stands. If its disk is slow, that splits the vote.
+	if own := e.stood.Load(); own != nil && own.term == req.Term && time.Now().Before(own.until) {
+		return resp
+	}
+	if elector := e.elector.Load(); elector != nil && (*elector).Backs(req) {
+		resp.Granted = true
+		return resp
+	}
+	return nil
 }
 
 // note records a request that has arrived on a connection.
@@ -124,14 +142,18 @@ func (e *Election) Settle(ctx context.Context) bool {
 }
 
 // Stand makes raft hold an election for a term, and reports whether it did. Raft would obey in any state, so Stand first
-// calls still, while no other RPC can change that state.
-func (e *Election) Stand(ctx context.Context, term uint64, still func() bool) bool {
+// calls still, while no other RPC can change that state. This node then refuses rivals for some time.
+func (e *Election) Stand(ctx context.Context, term uint64, refuseFor time.Duration, still func() bool) bool {
 	return e.whenSettled(ctx, func() bool {
 		if !still() {
 			return false
 		}
-		e.stood.Store(term)
-		return e.call(ctx, &raft.TimeoutNowRequest{RPCHeader: e.r.header()})
+		e.stood.Store(&candidacy{term, time.Now().Add(refuseFor)})
+		if e.hand(ctx, &raft.TimeoutNowRequest{RPCHeader: e.r.header()}) == nil {
+			e.stood.Store(nil)
+			return false
+		}
+		return true
 	})
 }
 
@@ -144,29 +166,25 @@ func (e *Election) whenSettled(ctx context.Context, f func() bool) bool {
 	}
 	defer func() { <-e.r.door }()
 	// Raft ignores an append of an earlier term.
-	return e.call(ctx, &raft.AppendEntriesRequest{RPCHeader: e.r.header()}) && f()
+	answer := e.hand(ctx, &raft.AppendEntriesRequest{RPCHeader: e.r.header()})
+	return answer != nil && wait.On(ctx, answer) && f()
 }
 
-// call hands raft a request of this node's own, and waits for the answer. The caller has closed the door.
-func (e *Election) call(ctx context.Context, req raft.WithRPCHeader) bool {
+// hand gives raft a request of this node's own. It returns nil if ctx ends first. The caller has closed the door.
+func (e *Election) hand(ctx context.Context, req raft.WithRPCHeader) <-chan raft.RPCResponse {
 	answer := make(chan raft.RPCResponse, 1)
 	select {
 	case e.r.consumer <- raft.RPC{Command: req, RespChan: answer}:
+		return answer
 	case <-ctx.Done():
-		return false
-	}
-	select {
-	case <-answer:
-		return true
-	case <-ctx.Done():
-		return false
+		return nil
 	}
 }
 
 // plainVote returns the request to send for a vote. After Stand, raft would claim a transfer of leadership, for which
 // even the leader and the voters that hear it give way.
 func (e *Election) plainVote(req *raft.RequestVoteRequest) *raft.RequestVoteRequest {
-	if req.Term != e.stood.Load() {
+	if own := e.stood.Load(); own == nil || own.term != req.Term {
 		return req
 	}
 	plain := *req // raft shares req among its calls

@@ -81,8 +81,8 @@ func (s *raftServer) handle(k kind, req raft.WithRPCHeader) error {
 	case *raft.InstallSnapshotRequest:
 		return s.install(req, rpc, a, resp)
 	case *raft.RequestPreVoteRequest:
-		if s.r.election.backs(req) {
-			resp <- raft.RPCResponse{Response: &raft.RequestPreVoteResponse{RPCHeader: s.r.header(), Term: req.Term, Granted: true}}
+		if vote := s.r.election.answerPreVote(req); vote != nil {
+			resp <- raft.RPCResponse{Response: vote}
 			return s.queueAnswer(a)
 		}
 	case *raft.RequestVoteRequest:

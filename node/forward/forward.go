@@ -278,11 +278,14 @@ var errDeposed = errors.New("this node no longer leads")
 // pass delivers the portion at a position, and stores the position after it. Unless that is urgent, it waits for other
 // destinations' positions.
 func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, at Position, read *portion, urgent bool) error {
+	if !leads() { // this waits for a commit, so it comes before the turn for which a pause waits
+		return errDeposed
+	}
 	if !s.take(ctx) {
 		return ctx.Err()
 	}
 	defer s.release()
-	if f.paused.Load() || len(read.batch) > 0 && !leads() { // a pause holds the turns of only those streams that it has seen
+	if f.paused.Load() || ctx.Err() != nil { // a pause holds the turns of only those streams that it has seen
 		return errDeposed
 	}
 	end := read.end

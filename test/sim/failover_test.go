@@ -132,6 +132,30 @@ func TestFailoverIsQuick(t *testing.T) {
 	}
 }
 
+// TestSlowDisksDontSplitTheVote makes a candidate's syncs outlast the time for which its backer stands back.
+func TestSlowDisksDontSplitTheVote(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it")
+	}
+	t.Parallel()
+	Test(t, func(t *T) {
+		f := startFailover(t, 3)
+		for range 4 {
+			_, terms := f.pause(func(f *failover, leader *Node, others []*Node) func() {
+				slowDown(250*time.Millisecond, others[0].m, others[1].m)
+				restart := killed(f, leader, others)
+				return func() {
+					slowDown(0, others[0].m, others[1].m)
+					restart()
+				}
+			})
+			if terms != 1 {
+				t.Errorf("the election cost %d terms", terms)
+			}
+		}
+	})
+}
+
 // TestFailoverFallsBack checks that raft's timers still elect if a voter doesn't take part, as one of 0.5.0 doesn't.
 // It also shows that the limits above need the failover.
 func TestFailoverFallsBack(t *testing.T) {

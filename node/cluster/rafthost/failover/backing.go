@@ -40,7 +40,8 @@ func (w *Watch) Backs(req *raft.RequestPreVoteRequest) bool {
 	if !w.Lost() || req.Term <= w.Raft.CurrentTerm() || !w.votes(candidate.id) {
 		return false
 	}
-	if !prefers(candidate, w.self(), w.Raft.State() == raft.Follower && w.Fit()) {
+	couldStand := w.Raft.State() == raft.Follower && (w.competes.Load() || w.Fit())
+	if !prefers(candidate, w.self(), couldStand) {
 		wait.Wake(w.poll, struct{}{})
 		return false
 	}

@@ -59,19 +59,21 @@ func (b *ballot) open() bool {
 
 // run returns once this node has stood, or the ballot is no longer open.
 func (b *ballot) run() {
+	b.competes.Store(true)
+	defer b.competes.Store(false)
 	pause := firstRetry
 	next := time.After(0)
 	for b.open() {
+		due := true
 		select {
 		case <-b.ctx.Done():
 			return
 		case <-b.poll:
-			b.ask()
 		case <-next:
-			b.ask()
 			next = time.After(pause)
 			pause = min(2*pause, b.round())
 		case a := <-b.answers:
+			due = false
 			delete(b.asking, a.from)
 			delete(b.granted, a.from)
 			if a.granted {
@@ -80,6 +82,9 @@ func (b *ballot) run() {
 		}
 		if b.won() && b.stand() {
 			return
+		}
+		if due { // only now, since the votes need the connections that asking would take
+			b.ask()
 		}
 	}
 	if b.Lost() && b.Raft.State() == raft.Follower { // it is another leader, or there are other voters
@@ -106,7 +111,7 @@ func (b *ballot) ask() {
 func (b *ballot) won() bool {
 	backers := 0
 	for _, at := range b.granted {
-		if time.Since(at) < b.Lease {
+		if time.Since(at) < b.Lease && at.After(*b.backed.Load()) {
 			backers++
 		}
 	}
@@ -124,7 +129,7 @@ func (b *ballot) won() bool {
 func (b *ballot) stand() bool {
 	ctx, cancel := context.WithTimeout(b.ctx, b.round())
 	defer cancel()
-	stood := b.Election.Stand(ctx, b.term+1, func() bool { return b.open() && !b.standsBack() })
+	stood := b.Election.Stand(ctx, b.term+1, 2*b.Lease, func() bool { return b.open() && !b.standsBack() })
 	if stood {
 		b.Log.Info("a quorum has lost the leader; standing for election", "term", b.term+1)
 	}

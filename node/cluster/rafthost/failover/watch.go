@@ -49,9 +49,11 @@ type Watch struct {
 	gaveUp atomic.Pointer[time.Time]
 	// backed is when this node has last backed another.
 	backed atomic.Pointer[time.Time]
-	ctx    context.Context // ends with Stop
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	// competes is set while this node asks for pre-votes, even if it is unfit.
+	competes atomic.Bool
+	ctx      context.Context // ends with Stop
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
 }
 
 // Start returns a running Watch.
