@@ -55,7 +55,7 @@ type probeAnswer struct {
 	leader leaderClaim
 }
 
-// leaderClaim is what a node says about its leader. A node with a higher value is the better one to send events to.
+// leaderClaim is what a node says about its leader.
 type leaderClaim int8
 
 const (
@@ -122,8 +122,7 @@ func (n *nodeState) answer(since time.Time) (_ probeAnswer, ok bool) {
 // destination returns where the overdue requests at nodes[at] should go, or nil if they stay.
 func destination(nodes []nodeState, at int) *departure {
 	own := &nodes[at]
-	var best *departure
-	bestLeader := noLeader
+	var next *departure // in the order of the addresses, since one that names a leader could be another cluster's
 	firstWithLeader := -1
 	lead := 0 // by how many the others with a leader outnumber those without
 	for step := 1; step < len(nodes); step++ {
@@ -132,9 +131,8 @@ func destination(nodes []nodeState, at int) *departure {
 		if !ok {
 			continue
 		}
-		if own.silentBeside(other) && (best == nil || other.leader > bestLeader) {
-			best = &departure{to: i}
-			bestLeader = other.leader
+		if own.silentBeside(other) && next == nil {
+			next = &departure{to: i}
 		}
 		if other.leader == hasLeader && firstWithLeader < 0 {
 			firstWithLeader = i
@@ -148,7 +146,7 @@ func destination(nodes []nodeState, at int) *departure {
 	if leaderless && firstWithLeader >= 0 && believable {
 		return &departure{to: firstWithLeader, leaderless: true}
 	}
-	return best
+	return next
 }
 
 // probeEvery returns the time between two rounds of probes, given how long requests have been overdue.

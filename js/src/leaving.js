@@ -107,8 +107,9 @@ export function destination(nodes, own) {
 	const believable = others.reduce((sum, { leader }) => sum + leader, 0) > 0 || own.overdue >= electionOver;
 	const leaderless = own.answer(own.quiet)?.leader === -1;
 	if (leaderless && withLeader && believable) return { to: withLeader.to, reason: "it has no leader, but another node has" };
-	const [best] = others.filter((other) => own.isSilentBeside(other)).sort((a, b) => b.leader - a.leader);
-	return best && { to: best.to, reason: "it stopped answering" };
+	// In the order of the addresses, since one that names a leader could be another cluster's.
+	const next = others.find((other) => own.isSilentBeside(other));
+	return next && { to: next.to, reason: "it stopped answering" };
 }
 
 /** Returns the time between two rounds of probes. @param {number} overdue */

@@ -104,8 +104,8 @@ def destination(nodes: Sequence[NodeState], at: int) -> Departure | None:
     if said and said.leader == NO_LEADER and with_leader and believable:
         return Departure(with_leader[0], "it has no leader, but another node has")
     quicker = [i for i in answers if own.is_silent_beside(answers[i])]
-    if quicker:
-        return Departure(max(quicker, key=lambda i: answers[i].leader), "it stopped answering")
+    if quicker:  # in the order of the addresses, since one that names a leader could be another cluster's
+        return Departure(quicker[0], "it stopped answering")
     return None
 
 

@@ -82,11 +82,17 @@ func principalsCommand(a *cli.App) *cobra.Command {
 				keys++
 			}
 		}
+		tokens := 0
+		for _, t := range p.Tokens {
+			if !t.Expired {
+				tokens++
+			}
+		}
 		suspended := "-"
 		if len(p.Suspensions) > 0 {
 			suspended = "yes"
 		}
-		return [][]string{{p.Name, cli.OrDash(strings.Join(roles, ", ")), fmt.Sprint(keys), fmt.Sprint(len(p.Tokens)), suspended}}
+		return [][]string{{p.Name, cli.OrDash(strings.Join(roles, ", ")), fmt.Sprint(keys), fmt.Sprint(tokens), suspended}}
 	})
 }
 

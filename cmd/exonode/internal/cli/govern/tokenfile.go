@@ -127,7 +127,7 @@ func (i *issuing) find(ctx context.Context) bool {
 	all, _ := i.client.Principals(ctx, nil) // if it matters, sending the token fails too
 	for _, p := range all {
 		for _, t := range p.Tokens {
-			if t.ID == i.token.ID && p.Name == i.want.Principal {
+			if t.ID == i.token.ID && p.Name == i.want.Principal && !t.Expired {
 				i.sequence = t.Sequence
 				return true
 			}
