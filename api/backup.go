@@ -28,10 +28,8 @@ type BackupReport struct {
 	Names     []string `json:"names,omitempty"`
 	After     string   `json:"after,omitempty"`
 	Continues bool     `json:"continues,omitempty"`
-	// Unconfirmed is set if a single backup went to a pipe. It counts once it is verified, or once a report has Confirms.
+	// Unconfirmed is set if a single backup went to a pipe. It counts once it is verified, or confirmed by a BackupVerification.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
-	// Confirms means that the last single backup was stored. The other fields are then ignored.
-	Confirms bool `json:"confirms,omitempty"`
 	// Findings is nil unless the backup follows the chain, and its writer is newer than 0.4.0. Problem then repeats them.
 	// A report with findings, but without Entries, is from a round that has added nothing.
 	Findings *BackupFindings `json:"findings,omitempty"`
@@ -76,6 +74,10 @@ type BackupSeries struct {
 	Began time.Time `json:"began,omitzero"`
 	// Damaged is set if the writer knows that the series can't be restored in full.
 	Damaged bool `json:"damaged,omitempty"`
+	// OtherLedger is set if the series isn't this cluster's. Superseded is set if the current series has other keys or
+	// another epoch, so that a verification of this one says nothing about it.
+	OtherLedger bool `json:"other_ledger,omitempty"`
+	Superseded  bool `json:"superseded,omitempty"`
 	// Checked is the time of the last verification that has left its result in the location. Failure is empty if that has passed.
 	Checked time.Time `json:"checked,omitzero"`
 	Failure string    `json:"failure,omitempty"`
@@ -87,6 +89,17 @@ type BackupVerification struct {
 	Names []string `json:"names,omitempty"`
 	// Series is the ID of the series that was read, if the backup follows the chain.
 	Series string `json:"series,omitempty"`
+	// LastPart is when the last part that was read had been written. A copy of a series vouches for nothing later.
+	LastPart time.Time `json:"last_part,omitzero"`
 	// Failure describes the damage. It is empty if the backup is sound.
 	Failure string `json:"failure,omitempty"`
+	// Confirms means that the last single backup went through its pipe, and was stored. The other fields are then ignored.
+	Confirms bool `json:"confirms,omitempty"`
 }
+
+const (
+	// BackupHeadPrefix begins the name that has the hash of a single backup's last entry.
+	BackupHeadPrefix = "head:"
+	// BackupCopyFailed begins the last part of a backup's risk in the status, if a copy has failed its verification.
+	BackupCopyFailed = "a copy was checked, and "
+)

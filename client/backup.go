@@ -19,8 +19,8 @@ func (c *Client) DescribeBackup(ctx context.Context, report api.BackupReport) er
 	return err
 }
 
-// ReportVerification tells the cluster's status whether a backup is sound. The cluster ignores a backup that it doesn't
-// know. It requires the auditor role, without a scope.
+// ReportVerification tells the cluster's status whether a backup is sound, or confirms a piped one. The cluster ignores
+// the result for a backup that it doesn't know. It requires the auditor role, without a scope.
 func (c *Client) ReportVerification(ctx context.Context, result api.BackupVerification) error {
 	_, err := post[struct{}](ctx, c, "/v1/backup/verification", result)
 	return err

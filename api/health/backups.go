@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/internal/host/hostinfo"
 )
@@ -91,7 +92,7 @@ func damagedBackup(b *exonodev1.Backup) []Problem {
 		remedy = "Make a new full backup, in a new file or directory. Or repair this one from a copy, and run `exonode backup verify` again."
 	case b.GetVerificationFailed():
 		remedy = "Unless the writer begins a new series by itself, move the damaged file away, and restart the writer. " +
-			"If you repair the file instead, or only a copy was damaged, run `exonode backup verify LOCATION` again."
+			"If you repair the file instead, run `exonode backup verify LOCATION` again."
 	}
 	return []Problem{{CodeBackupUnrestorable, Warning, "", subject + " can't be restored: " + b.GetDamage(), remedy}}
 }
@@ -125,7 +126,14 @@ func backupFindings(b *exonodev1.Backup) (out []Problem) {
 				"see docs/repair/restore.md. Otherwise, take the other cluster out of the writer's --addr, or move its series out of the location.",
 		})
 	}
-	if risk := b.GetRisk(); risk != "" {
+	risk, failure, copyFailed := strings.Cut(b.GetRisk(), api.BackupCopyFailed)
+	if copyFailed {
+		out = append(out, Problem{
+			CodeBackupAtRisk, Notice, "", "in a copy of " + subject + ", " + failure,
+			"A copy may be incomplete if the writer ran meanwhile. Copy it again, or check the original with `exonode backup verify LOCATION`.",
+		})
+	}
+	if risk = strings.TrimSuffix(risk, "; "); risk != "" {
 		out = append(out, Problem{
 			CodeBackupAtRisk, Notice, "", subject + " is at risk: " + risk,
 			"Remove the cause. Limit a lifecycle rule to another prefix, and let --keep delete old series instead. " +

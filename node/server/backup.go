@@ -50,8 +50,8 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// postBackupVerification notes whether a backup is sound. It has its own route, since a node of 0.5.0 counts every
-// report to postBackup as a backup.
+// postBackupVerification notes whether a backup is sound, or was stored. It has its own route, since a node of 0.5.0
+// counts every report to postBackup as a backup.
 func (s *service) postBackupVerification(w http.ResponseWriter, r *http.Request) error {
 	body, err := s.body(w, r)
 	if err != nil {

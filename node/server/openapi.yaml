@@ -1498,7 +1498,7 @@ paths:
     post:
       operationId: noteBackupVerification
       tags: [maintenance]
-      summary: Report whether a backup is sound
+      summary: Report whether a backup is sound, or confirm a piped one
       description: Requires an auditor without a scope. The status shows the result. A backup that the cluster doesn't know is ignored.
       requestBody:
         required: true
@@ -1509,6 +1509,7 @@ paths:
       responses:
         "200": {$ref: '#/components/responses/Done'}
         "400": {$ref: '#/components/responses/BadRequest'}
+        "404": {$ref: '#/components/responses/NotFound'}
         "401": {$ref: '#/components/responses/Unauthenticated'}
         "403": {$ref: '#/components/responses/Forbidden'}
         "429": {$ref: '#/components/responses/Busy'}
@@ -3073,7 +3074,6 @@ components:
         after: {type: [string, "null"], description: The path of an earlier backup that a single one needs.}
         continues: {type: [boolean, "null"], description: "The single backup has only added a file to a directory, so earlier verifications still count."}
         unconfirmed: {type: [boolean, "null"], description: The single backup went to a pipe. It counts once it is verified or confirmed.}
-        confirms: {type: [boolean, "null"], description: The last single backup was stored. The other fields are then ignored.}
         findings: {$ref: '#/components/schemas/BackupFindings'}
     BackupVerification:
       type: object
@@ -3081,6 +3081,8 @@ components:
         names: {type: [array, "null"], maxItems: 16, items: {type: [string, "null"]}, description: "The locations that were read, or the `names` of a single backup."}
         series: {type: [string, "null"], description: The ID of the series of a following backup.}
         failure: {type: [string, "null"], description: The damage. It is empty if the backup is sound.}
+        last_part: {type: [string, "null"], format: date-time, minLength: 20, description: When the last part that was read had been written. It dates the pass of a copy.}
+        confirms: {type: [boolean, "null"], description: The last single backup went through its pipe and was stored. The other fields are then ignored. The answer is 404 if no backup awaits that.}
     BackupFindings:
       type: [object, "null"]
       description: What the writer of a following backup knows about its location. An empty text means that all is well.
@@ -3107,6 +3109,8 @@ components:
         overdue: {type: [boolean, "null"], description: It has outlasted `keep_seconds`.}
         began: {type: [string, "null"], format: date-time, minLength: 20, description: The earliest time to which it can be restored.}
         damaged: {type: [boolean, "null"], description: The writer knows that it can't be restored in full.}
+        other_ledger: {type: [boolean, "null"], description: It belongs to another ledger.}
+        superseded: {type: [boolean, "null"], description: The current series has other keys or another epoch.}
         checked: {type: [string, "null"], format: date-time, minLength: 20, description: The time of the last verification that has left its result in the location.}
         failure: {type: [string, "null"], description: The damage that this verification has found.}
     LogLevelRequest:

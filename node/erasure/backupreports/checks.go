@@ -24,6 +24,8 @@ type check struct {
 	// At is in Unix nanoseconds.
 	At      int64  `json:"at"`
 	Failure string `json:"failure,omitempty"`
+	// Covers is the time up to which the pass of a copy vouches for its series, in Unix nanoseconds. It is otherwise 0.
+	Covers int64 `json:"covers,omitempty"`
 	// Void is set once the verified files are replaced or lost. A merge would undo a deletion.
 	Void bool `json:"void,omitempty"`
 }
@@ -38,7 +40,7 @@ func compareChecks(a, b check) int {
 		}
 		return 1
 	}
-	return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Failure, b.Failure), cmp.Compare(doubt(a), doubt(b)))
+	return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Failure, b.Failure), cmp.Compare(doubt(a), doubt(b)), cmp.Compare(a.Covers, b.Covers))
 }
 
 // checks has the last result for each name. Its methods never change it.
@@ -47,6 +49,10 @@ type checks map[string]check
 // A series has two names, since a sound copy doesn't disprove damage in the location itself.
 func inPlace(id string) string { return "series:" + id }
 func inCopy(id string) string  { return "copy:" + id }
+
+// failedCopy names the last failure of any copy. That isn't the location's damage, since a copy of a running writer's
+// files may be torn.
+const failedCopy = "failed copy"
 
 func (a checks) merge(b checks) checks {
 	if len(b) == 0 {
@@ -107,7 +113,7 @@ func (known Record) NoteVerification(v api.BackupVerification, now time.Time) (n
 	for location, r := range known {
 		switch {
 		case v.Series == "" && location == "" && (v.Failure != "" || slices.ContainsFunc(v.Names, r.knows)):
-			r.Checks = r.Checks.with(result, now, v.Names...)
+			r.Checks = r.Checks.with(result, now, r.namesFor(v)...)
 			if r.unconfirmed() && r.Checks.latest(r.Names...).passed() {
 				r.Confirmed = r.Serial
 				confirmed = time.Unix(0, r.At)
@@ -116,14 +122,60 @@ func (known Record) NoteVerification(v api.BackupVerification, now time.Time) (n
 			r.Checks = r.Checks.with(result, now, r.path())
 		case isOriginal(r):
 			r.Checks = r.Checks.voiding(now, r.path()).with(result, now, inPlace(v.Series))
+			r.Checks = r.tidy(r.Checks, now)
 		case readsCopy && r.holds(v.Series):
-			r.Checks = r.Checks.with(result, now, inCopy(v.Series))
+			r.Checks = r.tidy(r.Checks.withCopy(v, now), now)
 		default:
 			continue
 		}
 		news[location] = r
 	}
 	return news, confirmed
+}
+
+// namesFor returns the names for which a result of a single backup counts. A pass counts for a reported backup only if it
+// has reached that backup's head, since the path may now hold less, or something else.
+func (r report) namesFor(v api.BackupVerification) []string {
+	missedHead := func(name string) bool {
+		return strings.HasPrefix(name, api.BackupHeadPrefix) && !slices.Contains(v.Names, name)
+	}
+	names := slices.Clone(v.Names)
+	for _, b := range []*report{&r, r.Stored} {
+		if v.Failure == "" && b != nil && slices.ContainsFunc(b.Names, missedHead) {
+			names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(b.Names, name) })
+		}
+	}
+	return names
+}
+
+// withCopy adds the result for a copy of a series. An older copy takes nothing from the pass of a newer one.
+func (a checks) withCopy(v api.BackupVerification, now time.Time) checks {
+	if v.Failure != "" {
+		return a.with(check{Failure: v.Failure}, now, failedCopy)
+	}
+	covers := now.UnixNano()
+	if !v.LastPart.IsZero() && v.LastPart.Before(now) {
+		covers = max(1, now.UnixNano()-int64(now.Sub(v.LastPart)))
+	}
+	name := inCopy(v.Series)
+	return a.with(check{Covers: max(covers, a[name].Covers)}, now, name)
+}
+
+// tidy ends a copy's failure after any later pass. It then ends the passes of the series that a restore wouldn't use, so
+// that they don't count after their deletion either.
+func (r report) tidy(all checks, now time.Time) checks {
+	isLaterPass := func(c check) bool { return c.passed() && c.At > all[failedCopy].At }
+	if slices.ContainsFunc(slices.Collect(maps.Values(all)), isLaterPass) {
+		all = all.voiding(now, failedCopy)
+	}
+	for _, s := range r.series() {
+		for _, name := range []string{inPlace(s.ID), inCopy(s.ID)} {
+			if (s.OtherLedger || s.Superseded) && all[name].passed() {
+				all = all.voiding(now, name)
+			}
+		}
+	}
+	return all
 }
 
 // knows reports whether a name matters to the single backups. Passes of old files must not crowd out a failure.
@@ -151,7 +203,7 @@ func (r report) checksAfter(earlier report, now time.Time) checks {
 	for _, s := range r.vanished(earlier, now) {
 		all = all.voiding(now, inPlace(s.ID), inCopy(s.ID))
 	}
-	return all
+	return r.tidy(all, now)
 }
 
 // relaying adds the result that a writer has found in its location. Each of its reports repeats that.
@@ -168,14 +220,12 @@ func (a checks) relaying(s api.BackupSeries, now time.Time) checks {
 	return a
 }
 
-// failureOf returns the damage that a verification has found in a series, or "".
-func (r report) failureOf(id string) string {
-	return cmp.Or(r.Checks[inPlace(id)].Failure, r.Checks.latest(inPlace(id), inCopy(id)).Failure)
-}
+// failureOf returns the damage that a verification has found in the location's own files of a series, or "".
+func (r report) failureOf(id string) string { return r.Checks[inPlace(id)].Failure }
 
-// isIntact reports whether a series has a part, and no known damage.
+// isIntact reports whether a series is this ledger's, has a part, and has no known damage.
 func (r report) isIntact(s api.BackupSeries) bool {
-	return !s.Began.IsZero() && !s.Damaged && r.failureOf(s.ID) == ""
+	return !s.OtherLedger && !s.Began.IsZero() && !s.Damaged && r.failureOf(s.ID) == ""
 }
 
 // failure returns the damage that a verification has found in what a restore would read, or "".
@@ -185,7 +235,7 @@ func (r report) failure() string {
 	}
 	newest := ""
 	for _, s := range r.series() {
-		if s.Entries > 0 || !s.Began.IsZero() {
+		if !s.OtherLedger && (s.Entries > 0 || !s.Began.IsZero()) {
 			newest = s.ID
 		}
 	}
@@ -202,7 +252,7 @@ func (r report) verified() time.Time {
 	for _, name := range names {
 		id := strings.TrimPrefix(name, inCopy(""))
 		if c := r.Checks[name]; c.passed() && r.failureOf(id) == "" {
-			at = max(at, c.At)
+			at = max(at, cmp.Or(c.Covers, c.At))
 		}
 	}
 	if at == 0 || r.failure() != "" {

@@ -8,14 +8,20 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
-// verify passes the record through JSON, as a restart or another member would.
 func (c *cluster) verify(series, failure string, names ...string) {
 	c.Helper()
+	c.noteResult(api.BackupVerification{Names: names, Series: series, Failure: failure})
+}
+
+// noteResult passes the record through JSON, as a restart or another member would.
+func (c *cluster) noteResult(v api.BackupVerification) {
+	c.Helper()
 	c.now = c.now.Add(time.Second)
-	news, _ := c.NoteVerification(api.BackupVerification{Names: names, Series: series, Failure: failure}, c.now)
+	news, _ := c.NoteVerification(v, c.now)
 	merged := Merge(c.Record, news)
 	if reversed := Merge(news, c.Record); !reflect.DeepEqual(merged.Status(0, c.now), reversed.Status(0, c.now)) {
 		c.Errorf("the order of a merge matters: %+v and %+v", merged, reversed)
@@ -70,7 +76,7 @@ func TestVerificationOfSeries(t *testing.T) {
 	c.verify("a", "", "/mnt/copy")
 	c.wantCheck("a sound copy", true, "")
 	c.verify("a", "bad copy", "/tmp/1")
-	c.wantCheck("a damaged copy", false, "bad copy")
+	c.wantCheck("a damaged copy", true, "")
 	c.verify("a", "", "/tmp/2")
 	c.wantCheck("another copy", true, "")
 	c.verify("a", "bad", "/backups")
@@ -160,11 +166,17 @@ func TestVerificationOfSingleBackups(t *testing.T) {
 
 func TestPipedBackupCountsOnceConfirmed(t *testing.T) {
 	for way, confirm := range map[string]func(*cluster){
-		"verified":  func(c *cluster) { c.verify("", "", "head:2") },
-		"confirmed": func(c *cluster) { c.note(api.BackupReport{Confirms: true}) },
+		"verified": func(c *cluster) { c.verify("", "", "head:2") },
+		"confirmed": func(c *cluster) {
+			news, at, err := c.confirm(c.now.Add(time.Hour))
+			if err != nil || !at.Equal(c.now) {
+				t.Errorf("the backup of %v is confirmed as of %v: %v", c.now, at, err)
+			}
+			c.Record = Merge(c.Record, news)
+		},
 	} {
 		c := newCluster(t)
-		if _, _, err := c.Note(api.BackupReport{Confirms: true}, c.now); api.CodeOf(err) != api.NotFound {
+		if _, _, err := c.confirm(c.now); api.CodeOf(err) != api.NotFound {
 			t.Errorf("confirming nothing gives %v", err)
 		}
 		c.note(api.BackupReport{Entries: 1})
@@ -179,9 +191,106 @@ func TestPipedBackupCountsOnceConfirmed(t *testing.T) {
 		if b := c.only(); b.Unconfirmed || b.Entries != 2 {
 			t.Errorf("%s: got %+v", way, b)
 		}
+		if _, _, err := c.confirm(c.now); api.CodeOf(err) != api.NotFound {
+			t.Errorf("%s: confirming it again gives %v", way, err)
+		}
 		c.note(api.BackupReport{Entries: 2, Unconfirmed: true, Names: []string{"head:2"}})
 		if all := c.Status(0, c.now); len(all) != 2 {
 			t.Errorf("%s: the next piped backup counts too: %+v", way, all)
 		}
+	}
+}
+
+func TestFailedCopyIsNoDamage(t *testing.T) {
+	a := dated("a", start)
+	a.Due = start.Add(30 * day)
+	for way, pass := range map[string]func(*cluster){
+		"a copy":       func(c *cluster) { c.noteResult(api.BackupVerification{Series: "a", LastPart: start}) },
+		"the location": func(c *cluster) { c.verify("a", "", "/backups") },
+		"the writer": func(c *cluster) {
+			checked := a
+			checked.Checked = c.now.Add(time.Second)
+			c.follows(30*day, "a/0", checked)
+		},
+	} {
+		c := newCluster(t)
+		c.follows(30*day, "", a)
+		c.verify("a", "torn", "/tmp/copy")
+		c.follows(30*day, "a/0", a)
+		if b := c.only(); b.Damage() != "" || b.Found().Risk != api.BackupCopyFailed+"torn" || !b.ReachesBackTo.Equal(start) {
+			t.Errorf("got %+v with %+v", b, b.Found())
+		}
+		date := c.promise(Erasure{First: 1, Last: 2, Committed: start, Deleted: c.now})
+		if date != (erasurereport.Backups{Keep: 30 * day}) {
+			t.Errorf("an erasure gets %+v", date)
+		}
+		pass(c)
+		if risk := c.only().Found().Risk; risk != "" {
+			t.Errorf("after a pass from %s, the risk is %q", way, risk)
+		}
+	}
+}
+
+func TestCopyIsDatedByItsLastPart(t *testing.T) {
+	c := newCluster(t)
+	c.now = start.Add(10 * day)
+	c.follows(0, "", dated("a", start))
+	for _, step := range []struct{ lastPart, want time.Duration }{{day, day}, {3 * day, 3 * day}, {2 * day, 3 * day}} {
+		c.noteResult(api.BackupVerification{Names: []string{"/copy"}, Series: "a", LastPart: start.Add(step.lastPart)})
+		if got := c.only().Verified.Sub(start); got != step.want {
+			t.Errorf("%+v: got %v", step, got)
+		}
+	}
+	for _, v := range []api.BackupVerification{
+		{Names: []string{"/backups"}, Series: "a", LastPart: start},
+		{Names: []string{"/copy"}, Series: "a", LastPart: start.Add(365 * day)},
+	} {
+		c.noteResult(v)
+		if got := c.only().Verified; !got.Equal(c.now) {
+			t.Errorf("%+v: got %v, want %v", v, got, c.now)
+		}
+	}
+}
+
+func TestPassNeedsTheReportedHead(t *testing.T) {
+	c := newCluster(t)
+	c.note(api.BackupReport{Names: []string{"/daily", "head:2"}})
+	c.verify("", "", "/daily", "head:1")
+	c.wantCheck("a pass without the newest file", false, "")
+	c.verify("", "bad", "/daily")
+	c.verify("", "", "/daily", "head:1")
+	c.wantCheck("the deletion of the damaged file", false, "bad")
+
+	c.note(api.BackupReport{Names: []string{"head:3"}, Unconfirmed: true})
+	c.verify("", "", "/daily", "head:1")
+	if stored := c.Status(0, c.now)[1]; stored.Failure != "bad" {
+		t.Errorf("beside a piped backup: got %+v", stored)
+	}
+	c.verify("", "", "/daily", "head:2")
+	if stored := c.Status(0, c.now)[1]; stored.Failure != "" || stored.Verified.IsZero() {
+		t.Errorf("after a repair: got %+v", stored)
+	}
+}
+
+func TestUnusedSeriesIsNotVerified(t *testing.T) {
+	for _, otherLedger := range []bool{false, true} {
+		c := newCluster(t)
+		a := dated("a", start)
+		a.Checked = start
+		c.follows(0, "", a)
+		c.verify("a", "", "/copy")
+		a.OtherLedger = otherLedger
+		a.Superseded = !otherLedger
+		b := dated("b", c.now)
+		c.follows(0, "a/0", a, b)
+		c.wantCheck("its replacement", false, "")
+		c.verify("a", "", "/backups")
+		c.verify("a", "", "/copy")
+		c.wantCheck("further passes", false, "")
+		if got := c.only().ReachesBackTo; got.Equal(a.Began) == otherLedger {
+			t.Errorf("another ledger: %t, but the backup reaches back to %v", otherLedger, got)
+		}
+		c.follows(0, "b/0", b)
+		c.wantCheck("its deletion", false, "")
 	}
 }

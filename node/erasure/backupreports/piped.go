@@ -24,18 +24,25 @@ func (r report) storedAfter(earlier report) *report {
 	return &stored
 }
 
-// confirmWithin limits the age of a backup that can be confirmed. A job that confirms without a new backup must fail.
+// confirmWithin limits the age of a backup that can be confirmed.
 const confirmWithin = 24 * time.Hour
 
-// confirm returns what to merge into the record for a report with Confirms.
-func (known Record) confirm(now time.Time) (Record, error) {
+// confirm returns what to merge into the record for a confirmation, and the backup's time. A job that confirms without
+// a new backup must fail.
+func (known Record) confirm(now time.Time) (Record, time.Time, error) {
 	r := known[""]
 	if r.At == 0 || now.Sub(time.Unix(0, r.At)) > confirmWithin {
-		return nil, &api.Error{
+		return nil, time.Time{}, &api.Error{
 			Code: api.NotFound, Message: "no single backup was reported in the last 24 hours",
 			Hint: "make a new backup, or check an older one with `exonode backup verify`",
 		}
 	}
+	if !r.unconfirmed() {
+		return nil, time.Time{}, &api.Error{
+			Code: api.NotFound, Message: "no backup awaits confirmation: the last single backup already counts as stored",
+			Hint: "if you have just made one, read its output; only a backup that went to a pipe needs confirmation",
+		}
+	}
 	r.Confirmed = r.Serial
-	return Record{"": r}, nil
+	return Record{"": r}, time.Unix(0, r.At), nil
 }

@@ -127,10 +127,6 @@ func Merge(a, b Record) Record {
 
 // Note returns what to merge into the record for a report. The warning is for the writer.
 func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warning string, _ error) {
-	if r.Confirms {
-		news, err := known.confirm(now)
-		return news, "", err
-	}
 	if r.Ended && !r.DeletedBefore.IsZero() {
 		news, err := known.noteDeletion(r, now)
 		return news, "", err

@@ -3,8 +3,10 @@ package backupreports
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -61,6 +63,9 @@ func (r report) describe(now time.Time) nodeapi.Backup {
 	}
 	b.Findings = new(*r.Findings)
 	b.Findings.Series = slices.Clone(r.series())
+	if failure := r.Checks[failedCopy].Failure; failure != "" {
+		b.Findings.Risk = strings.TrimPrefix(b.Findings.Risk+"; "+api.BackupCopyFailed+failure, "; ")
+	}
 	for i, s := range r.series() {
 		b.Findings.Series[i].Overdue = r.overdue(s, now)
 		if r.isIntact(s) && (b.ReachesBackTo.IsZero() || s.Began.Before(b.ReachesBackTo)) {

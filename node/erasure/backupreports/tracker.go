@@ -36,9 +36,16 @@ func (t *Tracker) Note(ctx context.Context, r api.BackupReport, overtaken bool) 
 	return warning, t.share(ctx, news)
 }
 
-// NoteVerification is like Note, for the result of a verification.
+// NoteVerification is like Note, for the result of a verification, or for a confirmation.
 func (t *Tracker) NoteVerification(ctx context.Context, v api.BackupVerification) (confirmed time.Time, _ error) {
 	t.Sync(ctx)
+	if v.Confirms {
+		news, at, err := t.Get().confirm(t.now())
+		if err != nil {
+			return time.Time{}, err
+		}
+		return at, t.share(ctx, news)
+	}
 	news, confirmed := t.Get().NoteVerification(v, t.now())
 	return confirmed, t.share(ctx, news)
 }

@@ -118,3 +118,23 @@ func TestMisdatedSeriesBecomesOverdue(t *testing.T) {
 		}
 	}
 }
+
+func TestUnusedSeriesAreMarkedWithoutKeep(t *testing.T) {
+	for name, test := range map[string]struct {
+		change                  func(old, current *standing)
+		superseded, otherLedger bool
+	}{
+		"nothing":        {func(_, _ *standing) {}, false, false},
+		"another epoch":  {func(old, _ *standing) { old.Epoch++ }, true, false},
+		"a new key":      {func(_, current *standing) { current.Keys = []string{"new"} }, true, false},
+		"another ledger": {func(old, _ *standing) { old.kept = otherLedgerStays }, false, true},
+	} {
+		s := threeSeries()
+		s.keep = 0
+		s.series[0].parts = 1
+		test.change(&s.series[0], &s.series[2])
+		if got := s.describe(0, false); got.Superseded != test.superseded || got.OtherLedger != test.otherLedger {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

@@ -92,6 +92,11 @@ func (s *situation) describe(i int, dated bool) api.BackupSeries {
 	if x.parts > 0 || described.Damaged {
 		described.Began = x.since().UTC()
 	}
+	described.OtherLedger = x.kept == otherLedgerStays
+	if s.current >= 0 && i != s.current && x.parts > 0 {
+		current := &s.series[s.current]
+		described.Superseded = !x.sameEpoch(&current.Series) || !current.opensWith(&x.Series)
+	}
 	if s.keep == 0 {
 		return described
 	}

@@ -97,6 +97,9 @@ func IsID(name string) bool { return idForm.MatchString(name) }
 // idTime is the layout of the time in an ID.
 const idTime = "20060102T150405Z"
 
+// LastWritten returns when the last indexed part was written, or zero.
+func (s *Series) LastWritten() time.Time { return s.last.Written.UTC() }
+
 // named returns the time in the ID.
 func (s *Series) named() time.Time {
 	at, _ := time.Parse(idTime, s.ID[:len(idTime)]) // an impossible date counts as long ago

@@ -61,6 +61,7 @@ counts it only after "exonode backup confirm", or once you have verified it.`,
 		Example: `  exonode backup --out full.backup
   exonode backup --series /backup/exonode
   exonode backup --series s3://acme-backups/exonode
+  set -o pipefail
   exonode backup --after full.backup --out - | gzip > monday.backup.gz && exonode backup confirm`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

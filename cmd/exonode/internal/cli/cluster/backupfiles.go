@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
@@ -100,6 +101,8 @@ type backupInput struct {
 type foundSeries struct {
 	store        bucket.Store
 	location, id string
+	// lastPart is zero if the series' end is unknown.
+	lastPart time.Time
 }
 
 // open finds the files and reads them. The caller closes the input.

@@ -102,14 +102,14 @@ func (in *backupInput) findFollowed(ctx context.Context, pr *cli.Printer, arg st
 	}
 	s, warnings, err := choose(ctx, store, all, until)
 	if err != nil {
-		in.series = &foundSeries{store, location, backupstore.NewestDamaged(all)}
+		in.series = &foundSeries{store: store, location: location, id: backupstore.NewestDamaged(all)}
 		hint := "to name a series, add /ID to the location; these exist:"
 		for _, s := range all {
 			hint += "\n" + s.String()
 		}
 		return false, cli.Failf(cli.CodeSeries, hint, "%w", err)
 	}
-	in.series = &foundSeries{store, location, s.ID}
+	in.series = &foundSeries{store: store, location: location, id: s.ID, lastPart: s.LastWritten()}
 	pr.Note("reading series %v", s)
 	for _, warning := range warnings {
 		pr.Note("warning: %s", warning)

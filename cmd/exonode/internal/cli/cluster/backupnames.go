@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/bucket"
 )
@@ -15,7 +16,7 @@ import (
 // This file has the names by which the cluster matches a verification with a single backup. Its file may have been moved,
 // or have gone through a pipe. A sound one is known by its head, and a damaged one by its first bytes.
 
-func headName(head chain.Hash) string { return fmt.Sprintf("head:%v", head) }
+func headName(head chain.Hash) string { return fmt.Sprintf("%s%v", api.BackupHeadPrefix, head) }
 
 // startBytes covers a file's chain ID, and its range of entries.
 const startBytes = 512

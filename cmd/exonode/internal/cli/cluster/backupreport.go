@@ -54,13 +54,14 @@ func backupConfirmCommand(a *cli.App) *cobra.Command {
 		Short: "Report that a piped backup was stored",
 		Long: `Tell the cluster that the last "exonode backup --out -" has reached its place. Until then, the
 status and the metrics don't count a backup that went to a pipe. Run the command only if the
-whole pipeline has succeeded, and within a day. You need the auditor role, without a scope.`,
+whole pipeline has succeeded, and within a day. It fails if the last backup counts already.
+You need the auditor role, without a scope.`,
 		Example: `  set -o pipefail
   exonode backup --out - | age -R backup.pub > full.backup.age && exonode backup confirm`,
 		Args: cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
-			report := api.BackupReport{Confirms: true}
-			if err := c.DescribeBackup(ctx, report); err != nil {
+			report := api.BackupVerification{Confirms: true}
+			if err := c.ReportVerification(ctx, report); err != nil {
 				return err
 			}
 			return a.Say(report, "the cluster counts the last single backup as stored\n")

@@ -40,6 +40,7 @@ func (in *backupInput) result(ctx context.Context, args []string, s *backup.Seri
 	case in.series != nil:
 		v.Names = []string{locationName(in.series.location)}
 		v.Series = in.series.id
+		v.LastPart = in.series.lastPart
 		return v, len(args) == 1 && v.Series != ""
 	case v.Failure != "":
 		v.Names = append(pathNames(last), in.start.names()...)
