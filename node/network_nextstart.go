@@ -31,6 +31,8 @@ type NextStart struct {
 	Config Config
 	// Failures has the errors by flag, such as "--hooks".
 	Failures map[string]error
+	// ClusterUnread is set if Config.Cluster is still that of the node's own start, as when the file is a pipe.
+	ClusterUnread bool
 	// Supervised is set if a program chooses the seeds anew for each start.
 	Supervised bool
 }
@@ -86,7 +88,7 @@ func (n *network) judgeStart(ctx context.Context, next *NextStart, seeds *seedWa
 	if err := n.checkListeners(cfg); err != nil {
 		failures["--config"] = err
 	}
-	if failures["--cluster"] == nil && !cfg.Cluster.Secret.Equal(n.secret.current()) {
+	if failures["--cluster"] == nil && !next.ClusterUnread && !cfg.Cluster.Secret.Equal(n.secret.current()) {
 		failures[health.SettingSecret] = errors.New("the cluster file lacks the secret in force")
 	}
 	if !next.Supervised && seeds.lost(ctx, n, cfg.Discovery) {

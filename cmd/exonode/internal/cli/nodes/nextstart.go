@@ -77,6 +77,7 @@ func (n *nextStart) try() node.NextStart {
 		n.worked[e.name] = n.worked[e.name] || e.err == nil
 	}
 	result.Config = cfg
+	result.ClusterUnread = cfg.Cluster == n.running.Cluster
 	return result
 }
 

@@ -133,6 +133,22 @@ func TestPipesAreNotTried(t *testing.T) {
 	}
 }
 
+func TestPipedClusterFileIsUnread(t *testing.T) {
+	s := tryingSite(t)
+	_, cfg, err := s.configure(slog.New(slog.DiscardHandler))
+	must(t, err)
+	if cfg.NextStart().ClusterUnread {
+		t.Error("a regular file counts as unread")
+	}
+	must(t, os.Remove("cluster.json"))
+	if err := exec.CommandContext(s.ctx, "mkfifo", "cluster.json").Run(); err != nil {
+		t.Skip("no named pipes:", err)
+	}
+	if !cfg.NextStart().ClusterUnread {
+		t.Error("a pipe counts as read")
+	}
+}
+
 // awaitUnusable has the node check its files until its status names exactly some flags.
 func (n *served) awaitUnusable(flags ...string) {
 	n.t.Helper()
@@ -199,6 +215,19 @@ func TestOnlyLastingFailuresAreInStatus(t *testing.T) {
 		if got := n.status().UnusableFiles; len(got) > 0 {
 			t.Fatalf("a swap gives %q", got)
 		}
+	}
+	earlier, err := node.LoadClusterFile("cluster.json")
+	must(t, err)
+	earlier.Secret, err = transport.NewSecret()
+	must(t, err)
+	for range 3 {
+		attempt(func(next *node.NextStart) {
+			next.Config.Cluster = earlier
+			next.ClusterUnread = true
+		})
+	}
+	if got := n.status().UnusableFiles; len(got) > 0 {
+		t.Errorf("a piped cluster file with an earlier secret gives %q", got)
 	}
 	for range 3 {
 		attempt(func(next *node.NextStart) { next.Config.DataDir = "unmounted" })
