@@ -22,6 +22,7 @@ var readsMessages = map[string]map[string]int{
 		"api/health/rules.go": 1, "cmd/exonode/audit/gocode/skipped.go": 1, "client/errors.go": 1, "cmd/exoguard/internal/guard/guard.go": 1,
 		"cmd/exonode/internal/cli/hookfile/follow.go": 1, "gates/policyfile/values.go": 1, "cmd/exoguard/internal/guard/outage.go": 1,
 		"cmd/exonode/internal/cli/audit/findings.go": 1, "node/server/console/ui/views/events-outcome.js": 1,
+		"cmd/exonode/internal/cli/cluster/backupresult.go": 1,
 	},
 	"it looks for the user's command, not for our words": {"cmd/exonode/internal/cli/govern/requestview.go": 1},
 	"it only rewords a fixed label for people":           {"node/server/console/ui/wording.js": 1},

@@ -154,7 +154,8 @@ func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warnin
 		if r.Findings != nil && r.Findings.Replicated {
 			next.Replicated = next.At
 		}
-		if earlier := known[next.Location]; !r.Ended {
+		if !r.Ended {
+			earlier := known[next.Location]
 			next.Checks = next.checksAfter(earlier, now)
 			next.Lost = next.lostAfter(earlier, now)
 			next.Stored = next.storedAfter(earlier)
