@@ -18,7 +18,7 @@ export function statement(text) {
  */
 export function capitalised(text) {
 	return text.replace(
-		/^(the|no|nothing|another|an?|from|on|too|token|client|that|there|it) /,
+		/^(the|no|nothing|another|an?|from|on|too|token|client|that|there|it|first,) /,
 		(word) => word[0].toUpperCase() + word.slice(1),
 	);
 }
