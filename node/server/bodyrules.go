@@ -3,11 +3,13 @@ package server
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"io"
 	"net/http"
 
 	"connectrpc.com/connect"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/otlp"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/gates/policyfile"
@@ -23,6 +25,8 @@ type bodyRule struct {
 	size int
 	// shape is nil if the body isn't JSON. The route must then count its elements.
 	shape *shape
+	// whole names the body if it is one document, which can't be sent in parts.
+	whole string
 	// events is set for the routes that take events. They read their bodies themselves, since a hook must identify its
 	// sender first, and their decoders count events and attributes as they go.
 	events bool
@@ -57,8 +61,8 @@ var bodyRules = map[string]bodyRule{
 	"POST /v1/extract": {size: 16 << 20, shape: plainShape("keep")},
 	"POST /v1/health":  {size: 1 << 20, shape: &shape{list: 4 * plainElements, depth: plainNesting, elements: 4 * plainElements}},
 
-	"POST /v1/policy/check":             {size: policyfile.MaxSize},
-	"POST /v1/policy/try":               {size: policyfile.MaxSize},
+	"POST /v1/policy/check":             {size: policyfile.MaxSize, whole: "the policy"},
+	"POST /v1/policy/try":               {size: policyfile.MaxSize, whole: "the policy"},
 	"POST /witness/" + tlogwitness.Path: {size: tlogwitness.MaxSize},
 
 	"POST /v1/debug":       settingRule,
@@ -85,6 +89,9 @@ func (s *service) withBodyRule(pattern string, route webRoute) webRoute {
 		var err error
 		if r.Method == http.MethodPost {
 			text, err = s.bodyUpTo(w, r, cmp.Or(rule.size, s.cfg.MaxRequest))
+		}
+		if api.CodeOf(err) == api.TooLarge && rule.whole != "" {
+			return &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("%s is larger than %d bytes", rule.whole, rule.size)}
 		}
 		if err == nil && rule.shape != nil {
 			err = rule.shape.countJSON(text)
