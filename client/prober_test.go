@@ -107,7 +107,6 @@ func TestLeaderLosesItsPeers(t *testing.T) {
 func TestEventsSkipOtherLostNodes(t *testing.T) {
 	for name, fault := range map[string]func(*conduct){
 		"frozen":           func(c *conduct) { c.frozen = time.Now().Add(time.Hour) },
-		"leaderless":       cutOffFromPeers,
 		"a gateway's page": func(c *conduct) { c.status = http.StatusBadGateway },
 	} {
 		overLinks(t, name, func(t *testing.T, c *Client, nodes []*linkedNode) {
@@ -119,6 +118,19 @@ func TestEventsSkipOtherLostNodes(t *testing.T) {
 			wantEvents(t, nodes, 0, 1)
 		})
 	}
+}
+
+// TestEventsKeepToTheOrderOfAddresses: a later address that names a leader may be another cluster's, so a node without one
+// gets its turn first.
+func TestEventsKeepToTheOrderOfAddresses(t *testing.T) {
+	overLinks(t, "leaderless", func(t *testing.T, c *Client, nodes []*linkedNode) {
+		nodes[0].freeze(time.Hour)
+		nodes[1].set(cutOffFromPeers)
+		if took := timeAppend(t, c, 0); took > quickly+overdueAfter {
+			t.Errorf("the event took %v", took)
+		}
+		wantEvents(t, nodes, 1, 1)
+	})
 }
 
 func TestEventsStayAtASlowNode(t *testing.T) {

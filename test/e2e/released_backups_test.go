@@ -41,7 +41,7 @@ func TestUpgradeFromReleaseWithFollowingBackups(t *testing.T) {
 			c.followOnce(writer, name, store)
 		}
 	}
-	if status := c.cli(0, "n3", "status"); strings.Count(status, "since, in "+store) != 1 || strings.Contains(status, "backup_") {
+	if status := c.cli(0, "n3", "status"); strings.Count(status, "verified, in "+store) != 1 || strings.Contains(status, "backup_") {
 		t.Errorf("want one backup without a problem:\n%s", status)
 	}
 	if headers, _ := filepath.Glob(filepath.Join(store, "series-*")); len(headers) != 1 {
