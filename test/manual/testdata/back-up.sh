@@ -21,6 +21,10 @@ rm /var/backups/daily/000000000000.backup
 exonode backup verify /var/backups/daily && die 'a series without its first file passes'
 rm /var/backups/exonode/*/data/000000/000000000-*
 fails 1 'backup verify'
+# The status now reports the damaged series, until there is a new backup.
+exonode status && die 'the status hides a failed verification'
+exonode backup --out mended.backup
+exonode backup verify mended.backup
 
 # A full disk gives a clear error, and the writer deletes nothing to make room.
 small=/var/backups/small
