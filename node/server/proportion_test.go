@@ -150,6 +150,7 @@ func openPlaces(schemas map[string]any, schema any, at place, depth int) (places
 
 // TestPlainRoutesTakeMemoryInProportion fills each list and object that openapi.json gives a route.
 func TestPlainRoutesTakeMemoryInProportion(t *testing.T) {
+	skipIfRacing(t)
 	r := startForCrowds(t)
 	var spec struct {
 		Paths map[string]struct {
@@ -211,6 +212,7 @@ func TestPlainRoutesTakeMemoryInProportion(t *testing.T) {
 
 // TestTableWithLongNames sends a small table whose rows would take gigabytes as events.
 func TestTableWithLongNames(t *testing.T) {
+	skipIfRacing(t)
 	r := startForCrowds(t)
 	body := "a," + strings.Repeat("b", 100_000) + "\n" + strings.Repeat("1,2\n", 100_000)
 	if res, answer := r.do(t, http.MethodPost, "/v1/hooks/csv", nil, strings.NewReader(body)); res.StatusCode != http.StatusRequestEntityTooLarge {
@@ -344,6 +346,7 @@ func (r *rig) sendFramed(t *testing.T, message []byte) string {
 
 // TestRPCsTakeMemoryInProportion fills each list and map that the schema gives a method.
 func TestRPCsTakeMemoryInProportion(t *testing.T) {
+	skipIfRacing(t)
 	r := startForCrowds(t)
 	fields := 0
 	for _, size := range crowdSizes() {
