@@ -51,21 +51,16 @@ func TestCostPerEvent(t *testing.T) {
 		{"compressed", 20, 100, time.Second, cost{allocations: 46.9, allocated: 10930, bytes: 1460, syncs: 0.018}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var got cost
-			measure := func(t *sim.T) { got = measureCost(t, c.requests, c.size, c.segmentAge) }
-			sim.Test(t, measure)
-			// The count is the whole process's, so one stray buffer can spoil it. A changed cost shows both times.
-			if !instrumented() && got.allocated > c.want.allocated && !got.near(c.want) {
-				t.Logf("measuring again after %v", got)
-				sim.Test(t, measure)
-			}
-			if instrumented() {
-				got.allocations = c.want.allocations
-				got.allocated = c.want.allocated
-			}
-			if !got.near(c.want) {
-				t.Errorf("the cost per event has changed; if that is intended, put the new figures into this test\n got %v\nwant %v", got, c.want)
-			}
+			sim.Test(t, func(t *sim.T) {
+				got := measureCost(t, c.requests, c.size, c.segmentAge)
+				if instrumented() {
+					got.allocations = c.want.allocations
+					got.allocated = c.want.allocated
+				}
+				if !got.near(c.want) {
+					t.Errorf("the cost per event has changed; if that is intended, put the new figures into this test\n got %v\nwant %v", got, c.want)
+				}
+			})
 		})
 	}
 }
